@@ -95,7 +95,8 @@ func (g Grouped[K, T]) exchange(name string, a agg.Aggregation[T], e *plan.Excha
 	p := g.s.p
 	index := len(p.exchanges)
 	p.exchanges = append(p.exchanges, e)
-	if g.codec != nil && len(g.codec.Columns()) == 0 {
+	e.KeyColumns = g.codec.Columns()
+	if len(e.KeyColumns) == 0 {
 		p.onOneSlot(e)
 	}
 	p.orderOf(e).Needs = aggregateNeeds(a.Columns(), nil)
@@ -347,6 +348,9 @@ func (c *combine[K, T]) put(rc *rec, start int64, v T) bool {
 		c.keys = keys
 		c.live = append(c.live, false)
 	}
+	if rc.tc.Keys.Skip(c.index, 1) == 0 {
+		rc.tc.Keys.Take(c.index, c.groupKeyOf(int(slot)))
+	}
 	if c.careful || c.uncombined && c.canUncombine {
 		ok := c.addCarefully(rc, k, slot, v)
 		switch {
@@ -370,6 +374,24 @@ func (c *combine[K, T]) put(rc *rec, start int64, v T) bool {
 		c.latest.Note(int(slot), rc.time)
 	}
 	return true
+}
+
+// groupKeyOf returns the encoded key of a slot, without its window.
+func (c *combine[K, T]) groupKeyOf(slot int) []byte {
+	start := 0
+	if slot > 0 {
+		start = c.ends[slot-1]
+	}
+	key := c.keys[start:c.ends[slot]]
+	if c.g.windows != nil {
+		key = key[windowKeyBytes(c.g.windows.time):]
+	}
+	return key
+}
+
+// windowKeyBytes returns the size of the columns of a window, with which the keys of its rows begin.
+func windowKeyBytes(w *state.Window) int {
+	return len(w.Columns()) * len(value.AppendKeyTime(nil, 0))
 }
 
 func (c *combine[K, T]) addCarefully(rc *rec, k groupKey[K], slot int32, v T) bool {

@@ -90,6 +90,7 @@ func LookupAsOf[T any, K comparable, V, R any](
 	o.p.report.appendOnly(name)
 	o.p.report.dependsOnBatches(&name, lateByBatches)
 	o.p.watch(new("lookup "+name), probe.Func2(&f))
+	o.e.KeyColumns = t.moving.Schema.Key
 	sendAsOf(s, o, table, keyEncoder(keys, watchedKey(o.p, new("lookup "+name), key)), wire)
 
 	out := outputOf[R](o)
@@ -255,6 +256,7 @@ func sendAsOf[T any](s Stream[T], o *operator, table *stateRows, key encoder[T],
 			if !encoded {
 				return
 			}
+			rc.tc.Keys.Row(o.index, keyBuf)
 			delta = plan.Change{Row: row}.Append(delta[:0])
 			if err := rc.tc.Out[o.index].Add(keyBuf, delta); err != nil {
 				rc.fail(tooLarge(o.name, err))

@@ -55,6 +55,7 @@ func Call[T any, K comparable, V, R any](
 	answers := "answers of " + name // no state can have this name
 	e.Kind = &plan.Lookup{State: answers, Call: call}
 	encodeKey := func(dst []byte, v T) ([]byte, error) { return service.keys.Encode(dst, key(v)) }
+	e.KeyColumns = service.keys.Columns()
 	sendRows(s, e, index, 0, 0, wire.Append, byLookupKey(e, encodeKey))
 	e.Next = func() plan.StageTask {
 		reader := &answerReader[K, V]{service: service, call: name, state: answers, shares: settings.sharesAnswers}

@@ -97,6 +97,7 @@ func deduplicate[K comparable, T any](s Stream[T], o *operator, last bool, key f
 	o.p.report.dependsOnBatches(&o.name, keptByArrival)
 	o.p.noteSent(o.e, reflect.TypeFor[T]())
 	o.p.orderOf(o.e).Needs = roworder.KeyOrder
+	o.e.KeyColumns = keys.Columns()
 	attachExchange(s, o.index, func(b *builder) push[T] {
 		carrier := newCarrier(wire)
 		var sent int64
@@ -118,6 +119,7 @@ func deduplicate[K comparable, T any](s Stream[T], o *operator, last bool, key f
 			if !encoded {
 				return
 			}
+			rc.tc.Keys.Row(o.index, keyBuf)
 			if err := rc.send(o.index, keyBuf, delta); err != nil {
 				rc.fail(tooLarge(o.name, err))
 			}

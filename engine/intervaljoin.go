@@ -199,6 +199,7 @@ func joinInTime[K comparable, A, B, R any](
 	out.n.renamed()
 	p.defined[defined].Unnamed = unnamed
 	p.orderOf(e).Emits = roworder.Triggered
+	e.KeyColumns = keys.Columns()
 	sendTimed(a, e, index, 0, &out.n.stepName, wireA, keyed(keys, keyA))
 	right := reflect.TypeFor[B]()
 	if !j.op.Pairs {
@@ -258,6 +259,7 @@ func sendTimed[T any](
 				rc.bad(step, err)
 				return
 			}
+			rc.tc.Keys.Row(index, keyBuf)
 			delta = join.AppendDelta(delta[:0], side, rc.time, wireBuf)
 			if err := rc.tc.Out[index].Add(keyBuf, delta); err != nil {
 				rc.fail(tooLarge(step, err))

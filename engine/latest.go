@@ -98,6 +98,7 @@ func latestOf[K comparable, V, T any](s Stream[T], name string, key func(T) K, p
 	rows = rows.With(p.reading()) // typed readers depend on it even if no operator does
 	x := plan.Table(name, state.Schema{Name: name, Kind: "rows", Key: keys.Columns(), Values: rows.Columns()})
 	x.Deletable = &plan.Deletable{State: name}
+	x.KeyColumns = keys.Columns()
 	if source := runsInSource(s.flow); source != nil {
 		x.LatestOf = source.ID
 	}
@@ -204,6 +205,7 @@ func (l *lastRows[K, V, T]) add(rc *rec, v T) {
 		rc.bad(l.step, err)
 		return
 	}
+	rc.tc.Keys.Row(l.index, l.kbuf)
 	l.db = append(l.db[:0], plan.TableRemoves)
 	row, removed := l.pick(&v), false
 	if row != nil && l.remove != nil && !rc.guard(l.step, func() { removed = l.remove(*row) }) {

@@ -79,6 +79,7 @@ func Over[R any, K comparable, T any](
 	*o.p.orderOf(o.e) = roworder.Step{Needs: roworder.KeyOrder, Emits: roworder.Framed}
 	origins := overOrigins{step: o.p.orderOf(o.e), hasPairs: o.p.carriesPairs(g.s.trail)}
 	key := keyEncoder(g.codec, g.keyOf)
+	o.e.KeyColumns = g.codec.Columns()
 	sendChanges(Inserts(onTime(g.s, o)), o, key, func(rc *rec, dst []byte, v T) ([]byte, error) {
 		dst = origins.appendTo(dst, rc)
 		return w.encode(value.AppendBinary(dst, value.TimeOf(rc.time)), v)
@@ -155,6 +156,7 @@ func OverRows[R any, K comparable, T any](
 	o.add(step + " per " + columnNames(key))
 	o.defineStates()
 	storeMeasures(o.stores(reflect.TypeFor[K]()).rows(reflect.TypeFor[T]()).sortedBy("", order.goTypes), measures)
+	o.e.KeyColumns = g.codec.Columns()
 	sendChanges(g.u, o, keyEncoder(g.codec, g.key), func(_ *rec, dst []byte, row T) (_ []byte, err error) {
 		if dst, err = order.encode(dst, row); err != nil {
 			return dst, err

@@ -102,6 +102,7 @@ func (s *Side[K, T]) attach(r *reduction, index int) {
 		return
 	}
 	r.newSides = append(r.newSides, func() side { return &sideOf[T]{wire: wire} })
+	r.e.KeyColumns = s.g.codec.Columns()
 	sendRows(s.g.s, r.e, r.index, index, 0, wire.Append, byKey(s.g))
 }
 

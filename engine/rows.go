@@ -423,6 +423,7 @@ func sendRows[T any](
 				return false
 			}
 			o.end(slot, row)
+			of.tc.Keys.Row(index, key)
 			if e.IsLookup() { // a lookup takes each row as a separate group
 				o.flush(of)
 				o.clear()

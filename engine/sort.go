@@ -91,6 +91,7 @@ func BatchLimitBy[K comparable, T any](g Grouped[K, T], n int) Stream[T] {
 		return out
 	}
 	p.orderOf(e).Emits = roworder.Shuffled
+	e.KeyColumns = g.codec.Columns()
 	sendRows(g.s, e, index, 0, 0, wire.Append, func(b *builder) placer[T] {
 		return limited(b, n, byKey(g)(b))
 	})

@@ -71,7 +71,8 @@ func queryAggregate[V, R, T any, K comparable](s Stream[T], st *State[K], f func
 	if st.p == s.p {
 		st.exchange.Rows().NeedWholeRows()
 	}
-	return queryRows(s, "state_query", plantext.GoStateQuery, st.p, st.name, key, f, func() func([]byte, *V) error {
+	keyColumns := st.exchange.Rows().Schema.Key
+	return queryRows(s, "state_query", plantext.GoStateQuery, st.p, st.name, keyColumns, key, f, func() func([]byte, *V) error {
 		dec, err := decoderOf[V](cols, written)
 		if err != nil {
 			panic(err) // the same call succeeded above
@@ -139,7 +140,7 @@ func lookupInState[T any, K comparable, V, R any](s Stream[T], t Table[K, V], ke
 	}
 	s.p.watchKey(new("lookup in "+t.name), probe.Func1(&key))
 	encodeKey := func(dst []byte, v T) ([]byte, error) { return keys.Encode(dst, key(v)) }
-	return queryRows(s, "lookup", plantext.GoLookup, t.p, t.name, encodeKey, f,
+	return queryRows(s, "lookup", plantext.GoLookup, t.p, t.name, t.moving.Schema.Key, encodeKey, f,
 		func() func([]byte, *V) error { return rows.DecodeInto })
 }
 
@@ -148,13 +149,14 @@ const maxKnownBytes, perKnownRow = 4 << 20, 128
 
 // queryRows declares a lookup in the named state, which calls f with each value and the row of its key.
 func queryRows[T, V, R any](
-	s Stream[T], kind string, verb plantext.Verb, owner *Pipeline, name string,
+	s Stream[T], kind string, verb plantext.Verb, owner *Pipeline, name string, keyColumns []state.Column,
 	key func(dst []byte, v T) ([]byte, error), f func(v T, row *V) R, decoder func() func([]byte, *V) error,
 ) Stream[R] {
 	p := s.p
 	out, e, index := rowsStage[R](p, kind, " in "+name)
 	p.report.dependsOnBatches(&out.n.step, "finds the row of "+name+" as the current batch leaves it")
 	e.Kind = &plan.Lookup{State: name}
+	e.KeyColumns = keyColumns
 	after(out.flow, s.flow)
 	p.watchLookup(&out.n.step, probe.Func2(&f))
 	step := plantext.Lookup{Verb: verb, State: name}.String()

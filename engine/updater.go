@@ -215,6 +215,7 @@ func recoverInto(err *error) {
 // sendToUpdater sends each value as a delta of its own, so that those of one key need not fit in memory.
 func sendToUpdater[K comparable, T any](g Grouped[K, T], o *operator, wire *value.Wire[T]) {
 	*o.p.orderOf(o.e) = roworder.Step{Needs: roworder.KeyOrder, Emits: roworder.Shuffled}
+	o.e.KeyColumns = g.codec.Columns()
 	attachExchange(g.s, o.index, func(b *builder) push[T] {
 		var key, origin, delta []byte
 		var origins custom.OriginEncoder
@@ -240,6 +241,7 @@ func sendToUpdater[K comparable, T any](g Grouped[K, T], o *operator, wire *valu
 			if !ok {
 				return
 			}
+			rc.tc.Keys.Row(o.index, key)
 			delta = plan.EndAppended(delta)
 			if err := rc.send(o.index, key, delta); err != nil {
 				rc.fail(tooLarge(o.name, err))

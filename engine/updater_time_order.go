@@ -46,6 +46,7 @@ func sendInTimeOrder[K comparable, T any](g Grouped[K, T], o *operator, wire *va
 	g.late.of = o
 	hasPairs := o.p.carriesPairs(g.s.trail)
 	o.p.orderOf(o.e).Emits = roworder.Sequenced
+	o.e.KeyColumns = g.codec.Columns()
 	attachExchange(g.s, o.index, func(b *builder) push[T] {
 		var key, encoded, origin, delta []byte
 		var current T // the encoder takes a pointer, which would otherwise move each value to the heap
@@ -67,6 +68,7 @@ func sendInTimeOrder[K comparable, T any](g Grouped[K, T], o *operator, wire *va
 			if !ok {
 				return
 			}
+			rc.tc.Keys.Row(o.index, key)
 			origin = append(origin[:0], rc.order.carried...)
 			isPair := hasPairs
 			if rc.tc.Legacy.OrdersByTask { // the store keeps old semantics, whose rows carry nothing

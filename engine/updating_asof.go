@@ -38,6 +38,7 @@ func LookupRowsAsOf[T any, K comparable, V, R any](
 	o.stores(reflect.TypeFor[K]()).rows(reflect.TypeFor[T]())
 	o.p.report.updating(name, "the whole row")
 	o.p.report.dependsOnBatches(&name, lateByBatches)
+	o.e.KeyColumns = t.moving.Schema.Key
 	sendChanges(withinHistory(u, o, l.table, at), o,
 		keyEncoder(l.keys, func(r rowAt[T]) K { return key(r.row) }),
 		func(_ *rec, dst []byte, r rowAt[T]) ([]byte, error) {

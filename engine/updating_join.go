@@ -163,6 +163,7 @@ func joinRows[K comparable, A, B, R any](
 	}
 	o.add(j.kind + " join on " + columnNames(keys.Columns()) + settings + x.text())
 	o.defineStates()
+	o.e.KeyColumns = keys.Columns()
 	sendChanges(a, o, keyEncoder(keys, keyA), sideEncoder(o, x, 0, j.atA, wireA))
 	sendChanges(b, o, keyEncoder(keys, keyB), sideEncoder(o, x, 1, j.atB, wireB))
 

@@ -98,6 +98,7 @@ type operator struct {
 	obstacle         string // why its results cannot be read from its state; empty if they can
 	dependsOnArrival bool   // see needsCopy
 	readsBatches     bool   // a step before it may depend on more than the row
+	windowKeyBytes   int    // the size of the window with which each of its keys begins
 
 	// These describe its inputs.
 	inputs  []*trail
@@ -236,6 +237,7 @@ func sendChanges[T any](u Updating[T], o *operator, key, row encoder[T]) {
 			if !encoded {
 				return
 			}
+			rc.tc.Keys.Row(o.index, keyBuf[o.windowKeyBytes:])
 			copied := r.ID.Producer != 0 && rc.copies(o.retractor)
 			tracked = tracked[:0]
 			if copied {

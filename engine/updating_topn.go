@@ -132,6 +132,7 @@ func selectRows[K comparable, T, R any](
 		identifies = slices.Concat(key, rows)
 		o.p.report.updating(name, "the whole row")
 	}
+	o.e.KeyColumns = g.codec.Columns()
 	sendChanges(g.u, o, keyEncoder(g.codec, g.key), func(_ *rec, dst []byte, row T) (_ []byte, err error) {
 		if dst, err = order.encode(dst, row); err != nil {
 			return dst, err

@@ -69,6 +69,10 @@ func AggregateWindows[K comparable, T any](
 	}
 	p.report.countsUpdates(name, o.trail)
 	fixed := w.windows.Fixed()
+	if fixed != nil {
+		o.windowKeyBytes = windowKeyBytes(fixed)
+	}
+	o.e.KeyColumns = g.codec.Columns()
 	sendChanges(w.spread(g.u, name), o,
 		func(_ *rec, dst []byte, r windowedRow[T]) ([]byte, error) {
 			if fixed != nil {

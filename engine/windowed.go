@@ -14,6 +14,7 @@ func (g Grouped[K, T]) sendEach(name string, a agg.Aggregation[T], e *plan.Excha
 	p := g.s.p
 	index := len(p.exchanges)
 	p.exchanges = append(p.exchanges, e)
+	e.KeyColumns = g.codec.Columns()
 	p.orderOf(e).Needs = aggregateNeeds(a.Columns(), g.windows.settings())
 	attachExchange(g.s, index, func(b *builder) push[T] {
 		v := &valueSender[K, T]{g: g, name: name, e: e, index: index, table: a.NewTable(), careful: b.careful}
@@ -58,6 +59,7 @@ func (s *valueSender[K, T]) send(rc *rec, v T) {
 		rc.bad("group by", err)
 		return
 	}
+	rc.tc.Keys.Row(s.index, s.key)
 	if !s.lift(rc, v) || !s.locator.accepts(rc, s.table, 0) {
 		return
 	}

@@ -1,6 +1,9 @@
 package plan
 
-import "github.com/tridentd/tridentd/internal/base/value"
+import (
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/state"
+)
 
 // Exchange is a boundary between stages. It collects the deltas that earlier tasks have added to TaskContext.Out, does
 // with them what its Kind says, and passes the resulting rows to the tasks of the next stage.
@@ -46,6 +49,9 @@ type Exchange struct {
 	LatestOf string
 	// FormatKey formats an encoded key for error messages. If it is nil, keys are shown in hexadecimal.
 	FormatKey func(key []byte) string
+	// KeyColumns describes the keys that tasks pass to TaskContext.Keys, in the user's names. They lack the columns of the
+	// operator's own windows. If it is nil, no key is reported as hot.
+	KeyColumns []state.Column
 }
 
 // ExchangeKind is one of *Shuffle, *Fold, *Process and *Lookup.

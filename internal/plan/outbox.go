@@ -4,12 +4,16 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/tridentd/tridentd/internal/base/hotkey"
 	"github.com/tridentd/tridentd/internal/base/spill"
 )
 
 // Outbox provides TaskContext.Out to one task after another. The Deltas of an exchange get their memory when the task
 // first adds to them, so a task costs nothing for the exchanges that it sends nothing to.
 type Outbox struct {
+	// Keys is the TaskContext.Keys of those tasks. It is kept here because it also has an element for each exchange.
+	Keys *hotkey.Sampler
+
 	exchanges []*Exchange
 	shards    int
 	out       []*Deltas

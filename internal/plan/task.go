@@ -5,6 +5,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/effort"
+	"github.com/tridentd/tridentd/internal/base/hotkey"
 	"github.com/tridentd/tridentd/internal/base/index"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/spill"
@@ -149,6 +150,8 @@ type TaskContext struct {
 	Built int
 	// Rows counts the rows that the task takes and sends.
 	Rows RowCounts
+	// Keys samples the keys of the rows that the task sends to exchanges, before it combines them. It may be nil.
+	Keys *hotkey.Sampler
 	// Peeked receives the rows that reach a Peek, in order.
 	Peeked []Peeked
 	// Warnings holds what the task has passed to Warn.

@@ -131,6 +131,9 @@ func (cs *Columns) Compute(n *Node, name string, exprs ...*scalar.Expr) (*Node, 
 	return p, ids
 }
 
+// GroupingSetName names the column that tells the grouping sets of an aggregate apart.
+const GroupingSetName = "grouping_set"
+
 // Ref returns an expression that reads the column, which may be null.
 func (c Column) Ref() *scalar.Expr {
 	return scalar.NewColumn(scalar.Source{Text: c.Name}, c.ID, types.Type{Type: c.Type, Nullable: true})

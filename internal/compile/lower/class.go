@@ -40,7 +40,7 @@ func (ls *labels) afterJoin(c joinedColumn) label {
 			ls.joined = map[joinedColumn]label{}
 		}
 		was := ls.of(c.column)
-		l = ls.intern(digestOf(was.digest, c.side, c.depth), was.name, was.typ)
+		l = ls.intern(digestOf(was.digest, c.side, c.depth), was.name, was.title, was.typ)
 		ls.joined[c] = l
 	}
 	return l
@@ -65,12 +65,13 @@ func (ls *labels) digestOfCall(c callee) digest {
 type labelled struct {
 	digest digest
 	name   string // it does not depend on the query's own names
+	title  string // its name in the first query that has it, for messages; it may be empty
 	typ    vec.Type
 }
 
-func (ls *labels) intern(d digest, name string, t vec.Type) label {
+func (ls *labels) intern(d digest, name, title string, t vec.Type) label {
 	if ls.byDigest[d] == 0 {
-		ls.all = append(ls.all, labelled{d, name, t})
+		ls.all = append(ls.all, labelled{d, name, title, t})
 		if ls.byDigest == nil {
 			ls.byDigest = map[digest]label{}
 		}
@@ -218,7 +219,7 @@ func (k *classifier) classify(n *algebra.Node) (c *class) {
 	case algebra.View:
 		for _, subtree := range n.In[1:] {
 			for i, id := range subtree.Keys {
-				k.labelled[id] = k.intern(digestOf("parameter", i), "outer", vec.Type{})
+				k.labelled[id] = k.intern(digestOf("parameter", i), "outer", "", vec.Type{})
 			}
 			k.subtrees[subtree.Name] = k.classify(subtree)
 		}
@@ -272,7 +273,7 @@ func (k *classifier) classWith(d digest, n *algebra.Node, in []*class) *class {
 
 // define gives a class a column that the given parts identify.
 func (k *classifier) define(c *class, column algebra.Column, name string, d definition, parts ...any) label {
-	l := k.intern(digestOf(c.digest, parts), name, column.Type)
+	l := k.intern(digestOf(c.digest, parts), name, column.Name, column.Type)
 	if _, known := c.defs[l]; !known {
 		c.defs[l] = d
 	}

@@ -38,7 +38,7 @@ func (k *classifier) layer(n *algebra.Node) *class {
 	d := digestsOf(n.Layer, k.depth, k.ignoresOwners)
 	for i, column := range n.Into {
 		from := d.columns[n.From[i]]
-		k.labelled[column.ID] = k.intern(from.digest, from.name, from.typ)
+		k.labelled[column.ID] = k.intern(from.digest, from.name, from.title, from.typ)
 	}
 	k.kept = append(k.kept, d.kept...)
 	return k.classWith(d.rows, n, nil)

@@ -105,6 +105,7 @@ func (o *building) exchangeNamed(name string, key []label) rel.Exchange {
 	x := rel.Exchange{Name: name, Stream: o.query, State: &rel.State{Name: name}}
 	for _, column := range key {
 		x.Key = append(x.Key, o.ownField(column))
+		x.KeyTitles = append(x.KeyTitles, cmp.Or(o.of(column).title, o.of(column).name))
 	}
 	return x
 }
@@ -194,6 +195,7 @@ func (o *building) aggregate() rel.Operator {
 	called, w := o.called(o.c), o.n.Windows
 	a := &rel.Aggregate{Exchange: o.exchange(o.n.Keys), Emit: plan.EmitUpdates, Total: o.n.Total || len(o.c.in) == 0}
 	a.Values = o.values(called)
+	a.HasGroupingSets = slices.Contains(a.KeyTitles, algebra.GroupingSetName)
 	if len(called) == 0 { // a group lasts as long as it counts a row
 		a.Values = []rel.Value{rel.NewValue(types.Field{Name: "#rows", Type: types.Int}, aggfunc.Count, "", "count()", nil)}
 	}

@@ -48,6 +48,9 @@ type Aggregate struct {
 	// KeepsReplaced makes the functions that fold (aggfunc.Func.Folds) ignore retractions, as in stores of earlier releases.
 	KeepsReplaced bool `json:",omitempty"`
 
+	// HasGroupingSets says that each input row is repeated for several grouping sets. Only messages depend on it.
+	HasGroupingSets bool `json:"-"`
+
 	// Blind is true if a batch can change a row without knowing its new value: see rules.WriteBlind.
 	Blind bool `json:",omitempty"`
 }

@@ -32,6 +32,8 @@ type Exchange struct {
 	// KeepsCopy makes the operator store the updating rows that it receives even if Deriver.NeedsCopy does not require
 	// it. That is needed if it has not received all current rows of its producers through the steps that it has now.
 	KeepsCopy bool `json:",omitempty"`
+	// KeyTitles, unless it is nil, has the names that a query in SQL gives the columns of Key. Only messages use them.
+	KeyTitles []string `json:"-"`
 }
 
 // Input is one path into an operator.

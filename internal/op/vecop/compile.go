@@ -107,6 +107,7 @@ func (c compiler) exchanges(g *stages.Graph) []*plan.Exchange {
 			all[len(all)-1].OwnState().TimeSources = x.TimeSources
 		}
 		all = append(all, c.exchangesOf(x, states)...)
+		all[x.Slot].KeyColumns = keyColumnsOf(x.Node)
 		e := all[len(all)-1]
 		if x.Next.Recomputes() {
 			e.Retract = c.retracting(x, states)

@@ -260,6 +260,7 @@ func (s *upsertStep) put(i int32, remove bool, at int64) {
 	for k := range s.keys {
 		s.key = s.t.appendKeyAs(s.key, &s.keys[k], int(i), s.table.Key[k].Type.Type)
 	}
+	s.t.tc.Keys.Row(s.out.to.Slot, s.key)
 	s.delta = append(s.delta[:0], plan.TableRemoves)
 	if !remove {
 		s.delta[0] = plan.TableSets

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/hotkey"
 	"github.com/tridentd/tridentd/internal/base/invariant"
 	"github.com/tridentd/tridentd/internal/base/pool"
 	"github.com/tridentd/tridentd/internal/base/spill"
@@ -19,6 +20,7 @@ type reuse struct {
 	// old value.
 	pools atomic.Pointer[pools]
 	usage pool.Usage
+	keys  *hotkey.Pace
 }
 
 // pools holds the idle tasks and buffers of a plan.
@@ -68,7 +70,9 @@ func (s *Stages) takeOutbox(from *pools) *plan.Outbox {
 	if o, ok := from.outboxes.Get(); ok {
 		return o
 	}
-	return plan.NewOutbox(s.plan.Exchanges, s.Shards)
+	o := plan.NewOutbox(s.plan.Exchanges, s.Shards)
+	o.Keys = s.reuse.keys.NewSampler()
+	return o
 }
 
 // Recycle takes back the buffers of a batch that has committed or has been aborted. Once the batches have become much

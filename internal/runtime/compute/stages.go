@@ -67,7 +67,7 @@ func newStages(cfg Config, input RangeReader, pages map[*plan.State]*paging.Stat
 	s := &Stages{
 		Program: cfg.Program, cfg: cfg, input: input, long: new(longlist.Known), pages: pages,
 		taskSlots: make(pool.Permits, cfg.Procs), shardSlots: make(pool.Permits, cfg.Procs),
-		sourceSlots: make([]pool.Permits, len(pl.Sources)), reuse: new(reuse),
+		sourceSlots: make([]pool.Permits, len(pl.Sources)), reuse: &reuse{keys: pl.NewKeyPace()},
 	}
 	s.DropPools()
 	for i, src := range pl.Sources {
@@ -162,6 +162,8 @@ func (s *Stages) beginTask(f *taskFrame, j *Job, before *watermark.Times, shard 
 	tc.Refused = s.refusedIn(j, tc)
 	if f.outbox != nil {
 		tc.Out = f.outbox.Begin(j.Space, f.spares)
+		tc.Keys = f.outbox.Keys
+		tc.Keys.Begin(j.Time)
 	}
 	return tc
 }
@@ -174,6 +176,7 @@ func (f *taskFrame) finish(p batch.Partition) Task {
 	}
 	if f.outbox != nil {
 		out.Deltas = f.outbox.Finish()
+		out.Keys = f.outbox.Keys.Finish()
 	}
 	t := Task{TaskOutput: out, Policy: tc.OnBad, buffers: out.Deltas, spares: f.spares}
 	t.TakeRejected(tc)

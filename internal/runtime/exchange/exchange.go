@@ -10,6 +10,7 @@ import (
 	"context"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/hotkey"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/sink"
 )
@@ -35,6 +36,7 @@ type TaskOutput struct {
 	Rejected []plan.Rejected
 	Filtered int64 // rows dropped by filters
 	Rows     plan.RowCounts
+	Keys     hotkey.Samples
 	Warnings []plan.Warning
 }
 

@@ -32,6 +32,7 @@ func sample(t testing.TB, task int) *exchange.TaskOutput {
 	return &exchange.TaskOutput{
 		Task: task, Partition: p, Input: batch.Input{Records: 4, Bytes: 40, Digest: 1 << 63}, EventTime: -5, Filtered: 2,
 		UnknownSchemas: "IDs",
+		Keys:           []byte("samples"),
 		Rows:           plan.RowCounts{Emitted: 6, Sent: []plan.SentRows{{To: 1, Rows: 5, Retractions: 3}}},
 		Deltas:         plan.Outgoing{{To: 2, Deltas: d}}, Warnings: []plan.Warning{{Subject: "field", Text: "absent", Remedy: "rename it", Count: 2}},
 		Sinks: [][]sink.Record{

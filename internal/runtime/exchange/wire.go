@@ -10,7 +10,7 @@ import (
 )
 
 // wireVersion is the first byte of an encoded TaskOutput. The encoding is never stored.
-const wireVersion = 4
+const wireVersion = 5
 
 // Wire is an Exchange that encodes and decodes every output. Determinism tests use it to show in one process that no
 // result depends on memory shared between stages, which the workers of a cluster do not have.
@@ -45,6 +45,7 @@ func Append(b []byte, out *TaskOutput) []byte {
 	b = enc.AppendVarint(b, out.Filtered)
 	b = appendRowCounts(b, out.Rows)
 	b = enc.AppendString(b, out.UnknownSchemas)
+	b = enc.AppendNullable(b, out.Keys)
 	b = enc.AppendList(b, out.Deltas, appendDeltas)
 	b = enc.AppendList(b, out.Sinks, func(b []byte, rs []sink.Record) []byte { return enc.AppendList(b, rs, plan.AppendRecord) })
 	b = enc.AppendList(b, out.Kept, appendKept)
@@ -76,6 +77,7 @@ func Read(r *enc.Reader, shards int) *TaskOutput {
 		Rows:      readRowCounts(r),
 	}
 	out.UnknownSchemas = r.String()
+	out.Keys = r.Nullable()
 	out.Deltas = enc.ReadList(r, func(r *enc.Reader) plan.DeltasFor { return readDeltas(r, shards) })
 	out.Sinks = enc.ReadList(r, func(r *enc.Reader) []sink.Record { return enc.ReadList(r, plan.ReadRecord) })
 	out.Kept = enc.ReadList(r, readKept)

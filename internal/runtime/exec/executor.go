@@ -12,6 +12,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/hotkey"
 	"github.com/tridentd/tridentd/internal/base/invariant"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
@@ -38,6 +39,7 @@ type Executor struct {
 	check     *recordCheck
 	committer *committer
 	profiler  *profiler
+	keys      hotkey.Tally
 	guard     *runaway.Guard // nil unless the executor may suspend views
 
 	planning sync.Mutex // held by Plan, and by Settle while it reopens the store; taken before planner.mu
@@ -336,6 +338,7 @@ func (x *Executor) Success(b *batch.Batch) {
 			x.cfg.Hooks.OnOutput(x.plan.Sinks[i].Name, out)
 		}
 	}
+	x.countKeys(f.result)
 	x.profiler.Add(x.program, f.result, f.entry)
 	if x.cfg.Hooks.OnWrites != nil {
 		x.cfg.Hooks.OnWrites(b.Txid, f.result.Sets)

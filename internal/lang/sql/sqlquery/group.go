@@ -99,7 +99,7 @@ func (k *block) groupBy(input *algebra.Node, from names, targets []*target) *gro
 		}
 	}
 	if len(sets) > 1 {
-		g.set = k.ids.New("grouping_set", types.Int.Type)
+		g.set = k.ids.New(algebra.GroupingSetName, types.Int.Type)
 		g.twins = g.findTwins(targets)
 	}
 	g.rows.sets = new(setCalls)
