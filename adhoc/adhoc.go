@@ -11,6 +11,8 @@ import (
 	"net"
 
 	"github.com/tridentd/tridentd/internal/base/pgport"
+	"github.com/tridentd/tridentd/internal/base/sqltype"
+	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/adhoc"
 	"github.com/tridentd/tridentd/internal/operate/pgserve"
 	"github.com/tridentd/tridentd/internal/runtime/query"
@@ -24,6 +26,10 @@ type support struct{}
 func (support) NewSQL(a *query.Answers, o query.SQLOptions) query.SQL { return adhoc.New(a, o) }
 
 func (support) NewTexts(t *query.Table) query.Texts { return adhoc.NewTexts(t) }
+
+func (support) TextOf(v value.Value, t sqltype.Type, zone string) string {
+	return adhoc.TextOf(v, t, zone)
+}
 
 func (support) Serve(l net.Listener, cfg pgport.Config, p query.Pipeline) pgport.Server {
 	return pgserve.Serve(l, cfg, p)

@@ -1003,6 +1003,22 @@ components:
         disk_bytes: {type: integer, description: Their estimated disk space without the writes that are still in memory}
         seconds: {type: number, description: Elapsed time}
         processor_seconds: {type: number, description: The time of all threads that have worked on it}
+        hot_key:
+          description: Present in `/api/v1/operators` while one key has a large fraction of the recent rows
+          type: object
+          required: [fraction, message]
+          properties:
+            fraction: {type: number, description: "From 0 to 1, estimated from a sample of the last few minutes"}
+            key:
+              description: Absent in a pipeline that follows a database's views, whose tables and operators are hidden
+              type: array
+              items:
+                type: object
+                required: [column, value]
+                properties:
+                  column: {type: string}
+                  value: {type: [string, "null"], description: "As a query shows it. `…` replaces what is left out"}
+            message: {type: string, description: "The operator, the fraction and the key in one line"}
     Catalog:
       description: It is empty for a pipeline in YAML or Go. It never has settings or the options of connectors.
       type: object

@@ -41,6 +41,28 @@ type OperatorStats struct {
 	Seconds float64 `json:"seconds"`
 	// ProcessorSeconds adds up the time of all threads that have worked on it.
 	ProcessorSeconds float64 `json:"processor_seconds"`
+	// HotKey is nil unless one key has a large fraction of the operator's recent rows. It is always nil in a Graph.
+	HotKey *HotKey `json:"hot_key,omitempty"`
+}
+
+// HotKey is a key that has a large fraction of an operator's recent rows. It is the pipeline's data, like the rows of a
+// state.
+type HotKey struct {
+	// Fraction is between 0 and 1. It is estimated from a sample of the rows of the last few minutes.
+	Fraction float64 `json:"fraction"`
+	// Key is empty if readers may not query the operator's state. That is so in a pipeline that follows the views of a
+	// database.
+	Key []KeyPart `json:"key,omitempty"`
+	// Message names the operator, the fraction and the key in one line.
+	Message string `json:"message"`
+}
+
+// KeyPart is one column of a HotKey.
+type KeyPart struct {
+	Column string `json:"column"`
+	// Value is the text that a query shows, or nil for null. "…" replaces the end of a long value, and all of a value
+	// that cannot be restored from its key.
+	Value *string `json:"value"`
 }
 
 func operators(ctx context.Context, p Profiler, _ *params) (any, error) {

@@ -64,6 +64,13 @@ func NewTexts(t *query.Table) query.Texts {
 	return storedTexts{newTexts(types, sqlfunc.Locale{Zone: t.TimeZone()})}
 }
 
+// TextOf implements query.TextOf.
+func TextOf(v value.Value, t sqlfunc.Type, zone string) string {
+	row := []value.Value{v}
+	storedTexts{newTexts([]sqlfunc.Type{t}, sqlfunc.Locale{Zone: zone})}.Convert(row)
+	return row[0].Str()
+}
+
 // Convert implements query.Texts.
 func (t storedTexts) Convert(row []value.Value) {
 	for i, stored := range row {

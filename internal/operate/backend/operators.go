@@ -12,11 +12,15 @@ import (
 func (b *Backend) Operators(ctx context.Context) []server.OperatorStats {
 	profile := run.LiveProfileOf(b.h.Supervisor())
 	sizes := run.DiskBytesOf(ctx, b.h.Supervisor(), profile)
+	hot := run.HotKeysOf(b.h.Supervisor(), profile.Plan)
 	all := []server.OperatorStats{}
 	for _, op := range run.OperatorsIn(profile) {
 		s := statsOf(&op, sizes)
 		s.Serves, s.Role = purposeOf(profile.Plan.Outline, &op)
 		s.Owners = ownersOf(profile.Plan.Outline, &op)
+		if k, ok := hot.Of(&op); ok {
+			s.HotKey = describeHotKey(profile.Plan, &op, k)
+		}
 		all = append(all, s)
 	}
 	return all

@@ -85,6 +85,7 @@ func (a *app) printReport(ctx context.Context, client *server.Client, st *server
 		return err
 	}
 	fmt.Fprintln(w)
+	printHotKeys(w, operators)
 	if err := printOperators(w, operators, a.internals); err != nil {
 		return err
 	}

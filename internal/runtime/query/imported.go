@@ -37,8 +37,11 @@ func (g *ReadGate) outlineOf(p *plan.Plan) *plan.Outline {
 // Hides reports whether readers must not see a state or a view. Under imported views, the tables, the operators and
 // _rejected have rows and columns that the views leave out.
 func (a *Answers) Hides(name string) bool {
-	return a.plan.Following.Views != nil && !a.visible()[name]
+	return HidesOperators(a.plan) && !a.visible()[name]
 }
+
+// HidesOperators reports whether readers must not see the rows or the keys of a plan's operators. See Answers.Hides.
+func HidesOperators(p *plan.Plan) bool { return p.Following.Views != nil }
 
 func visibleIn(o *plan.Outline) map[string]bool {
 	visible := make(map[string]bool, len(o.Relations))

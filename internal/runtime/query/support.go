@@ -8,7 +8,9 @@ import (
 	"github.com/tridentd/tridentd/internal/base/pgport"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/quota"
+	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/base/staleness"
+	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/pebblestate"
 )
@@ -20,6 +22,8 @@ type SQLSupport interface {
 	NewSQL(*Answers, SQLOptions) SQL
 	// NewTexts returns the Texts of a table that has SQL types.
 	NewTexts(*Table) Texts
+	// TextOf implements the function TextOf.
+	TextOf(v value.Value, t sqltype.Type, zone string) string
 	// Serve serves PostgreSQL's clients in the background. If the Pipeline is nil, it refuses every session.
 	Serve(net.Listener, pgport.Config, Pipeline) pgport.Server
 }

@@ -3,6 +3,7 @@ package query
 import (
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/view"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -54,6 +55,14 @@ func (t *Table) Texts() Texts {
 // TextsOf is Table.Texts for a state with the given schema.
 func (a *Answers) TextsOf(s state.Schema) Texts {
 	return (&Table{Schema: s, SQL: a.plan.SQLColumns[s.Name], answers: a}).Texts()
+}
+
+// TextOf returns the text of a value of a type in SQL, in a pipeline with the given time zone. The value is not null.
+func TextOf(v value.Value, t sqltype.Type, zone string) string {
+	if support == nil {
+		return string(value.AppendText(nil, v))
+	}
+	return support.TextOf(v, t, zone)
 }
 
 // Keys converts values of leading key columns from psql's format to the format that Prefixes expects. It leaves values

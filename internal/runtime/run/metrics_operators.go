@@ -8,7 +8,7 @@ import (
 
 // operatorMetrics are the metrics of each source and operator.
 type operatorMetrics struct {
-	rowsIn, retractions, rowsOut, filtered, rejected, reads, writes, seconds, bytes *prometheus.Desc
+	rowsIn, retractions, rowsOut, filtered, rejected, reads, writes, seconds, bytes, hotKey *prometheus.Desc
 }
 
 func newOperatorMetrics(desc func(name, help string, variable ...string) *prometheus.Desc) operatorMetrics {
@@ -23,6 +23,7 @@ func newOperatorMetrics(desc func(name, help string, variable ...string) *promet
 		writes:      of("writes_total", "Keys that an operator has written to or deleted from its states."),
 		seconds:     of("seconds_total", "Elapsed time in a source or an operator, and in the steps that follow it."),
 		bytes:       of("disk_bytes", "Estimated disk space of an operator's states."),
+		hotKey:      of("hot_key_ratio", "Estimated fraction of an operator's recent rows that have one key, while that is large."),
 	}
 }
 
@@ -34,6 +35,7 @@ func (m *operatorMetrics) collect(out samples, s *Supervisor) {
 	}
 	profile := x.Profile()
 	sizes := DiskBytesOf(context.Background(), s, profile)
+	hot := HotKeysOf(s, profile.Plan)
 	for _, op := range OperatorsIn(profile) {
 		count := func(d *prometheus.Desc, n int64) { out.counter(d, float64(n), op.Kind, op.Name) }
 		count(m.rowsIn, op.RowsIn)
@@ -50,6 +52,9 @@ func (m *operatorMetrics) collect(out samples, s *Supervisor) {
 		}
 		if size, ok := op.DiskBytes(sizes); ok {
 			out.gauge(m.bytes, float64(size), op.Kind, op.Name)
+		}
+		if k, ok := hot.Of(&op); ok {
+			out.gauge(m.hotKey, k.Fraction, op.Kind, op.Name)
 		}
 	}
 }
