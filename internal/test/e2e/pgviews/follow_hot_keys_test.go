@@ -16,7 +16,9 @@ func TestPostgresHotKeyOfAHiddenTableIsWithheld(t *testing.T) {
 		CREATE VIEW reports.largest AS SELECT max(n) FROM (SELECT count(*) AS n FROM orders GROUP BY customer) counts`),
 		e2e.CheckNever)
 	f.serve()
-	f.Eventually(func() bool { return strings.Contains(f.Succeeds("status"), "have one key, which is hidden from readers") })
+	f.Eventually(func() bool {
+		return strings.Contains(f.Succeeds("status"), "have one key, which is hidden from readers")
+	})
 	report := f.Succeeds("status", "--format", "json")
 	f.Tells(report, `"hot_key"`)
 	f.Lacks(report+f.Succeeds("status"), "secret")
