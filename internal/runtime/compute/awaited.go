@@ -14,7 +14,7 @@ func (c Carry) Waits(p *Program) (all []watermark.Wait) {
 			continue
 		}
 		until := c.FirstEnd(st)
-		if e.Process() != nil && len(waitingIn(e.NewOperator())) > 0 {
+		if e.Process() != nil && len(WaitingIn(e.NewOperator())) > 0 {
 			if wake, known := c.Wakes.Of(st.Schema.Name); known {
 				until = min(until, wake)
 			}

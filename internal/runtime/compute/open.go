@@ -52,7 +52,7 @@ func (p *Program) OpenStates(ctx context.Context, db Store, h Head) ([]OpenState
 		if x.OutputState() != nil {
 			own.Name = x.OutputState().Schema.Name
 		}
-		counted, err := own.scan(ctx, db, waitingIn(x.NewOperator())...)
+		counted, err := own.scan(ctx, db, WaitingIn(x.NewOperator())...)
 		if err != nil {
 			return nil, err
 		}
@@ -61,8 +61,8 @@ func (p *Program) OpenStates(ctx context.Context, db Store, h Head) ([]OpenState
 	return slices.DeleteFunc(all, func(o OpenState) bool { return o.Count == 0 }), nil
 }
 
-// waitingIn lists the kinds of items that an operator holds back, in the order in which a drain releases them.
-func waitingIn(op plan.Operator) (kinds []plan.Waiting) {
+// WaitingIn lists the kinds of items that an operator holds back, in the order in which a drain releases them.
+func WaitingIn(op plan.Operator) (kinds []plan.Waiting) {
 	if b, ok := op.(plan.Buffering); ok {
 		kinds = append(kinds, b.Buffer())
 	}

@@ -230,6 +230,11 @@ func (w Wakes) FirstTimer(ctx context.Context, db Store, name string) (int64, er
 		return 0, err
 	}
 	defer snap.Close() //nolint:errcheck // it only reads
+	return w.FirstTimerIn(ctx, snap, name)
+}
+
+// FirstTimerIn is FirstTimer for a snapshot.
+func (w Wakes) FirstTimerIn(ctx context.Context, snap *pebblestate.Snapshot, name string) (int64, error) {
 	lead := timersOf(name)
 	from := lead
 	if hint, known := w.Of(name); known {

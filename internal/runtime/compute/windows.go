@@ -15,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -73,12 +74,16 @@ func (w stateWindows) mayChange(clock, now int64) bool {
 }
 
 func loadWindows(ctx context.Context, db Store, states []*plan.State) (windowSet, error) {
-	stored := map[string]map[string]int64{}
 	snap, err := db.Snapshot()
 	if err != nil {
 		return nil, err
 	}
 	defer snap.Close() //nolint:errcheck // it only reads
+	return windowsIn(ctx, snap, states)
+}
+
+func windowsIn(ctx context.Context, snap *pebblestate.Snapshot, states []*plan.State) (windowSet, error) {
+	stored := map[string]map[string]int64{}
 	for row, err := range snap.Scan(ctx, windowsState, nil, nil) {
 		if err != nil {
 			return nil, err
@@ -98,6 +103,40 @@ func loadWindows(ctx context.Context, db Store, states []*plan.State) (windowSet
 		ws[st.Schema.Name] = newStateWindows(st, stored[st.Schema.Name])
 	}
 	return ws, nil
+}
+
+// UnclosedWindows describes the open windows of a state.
+type UnclosedWindows struct {
+	Count    int64
+	FirstEnd int64
+}
+
+// OpenWindowsIn returns the open windows in a snapshot by the names of their states. It leaves out the states in which
+// no window can close.
+func OpenWindowsIn(ctx context.Context, p *plan.Plan, snap *pebblestate.Snapshot) (map[string]UnclosedWindows, error) {
+	var states []*plan.State
+	for _, e := range p.Exchanges {
+		if rows := e.Rows(); rows != nil && rows.Schema.Window != nil {
+			states = append(states, rows)
+		}
+	}
+	windows, err := windowsIn(ctx, snap, states)
+	if err != nil {
+		return nil, err
+	}
+	all := map[string]UnclosedWindows{}
+	for name, w := range windows { // order: a map is made
+		open := UnclosedWindows{FirstEnd: w.firstEnd()}
+		for _, closed := range w.closedAt { // order: a count
+			if closed == 0 {
+				open.Count++
+			}
+		}
+		if open.FirstEnd != Never {
+			all[name] = open
+		}
+	}
+	return all, nil
 }
 
 // ClosedWindow returns the encoded start of the window that a row of _windows describes, or nil if it is open.

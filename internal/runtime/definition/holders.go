@@ -15,11 +15,7 @@ import (
 
 // HoldersOf returns plan.Definition.Holders for a plan with the definition d. The result is never nil.
 func HoldersOf(p *plan.Plan, d *plan.Definition) []plan.Holder {
-	inputsOfSinks := p.Report.SinkStates
-	if p.InSQL { // the report describes the plans that the queries had before they took the stored ones
-		inputsOfSinks = d.SinkOperators
-	}
-	index := sync.OnceValue(d.Dependents) // most pipelines have no holder
+	downstream := Downstream(p, d)
 	all := []plan.Holder{}
 	for _, e := range p.Exchanges {
 		h, holds := holderOf(e)
@@ -34,21 +30,35 @@ func HoldersOf(p *plan.Plan, d *plan.Definition) []plan.Holder {
 			h.Clocks = append(h.Clocks, p.Sources[i].ID)
 		}
 		slices.Sort(h.Clocks)
-		dependents := index()(h.State)
+		h.States, h.Sinks = downstream(h.State)
+		all = append(all, h)
+	}
+	return all
+}
+
+// Downstream returns a function that lists what depends on the owner of some states: the other states that the user has
+// named, and the sinks. Both lists are sorted. d is the plan's definition.
+func Downstream(p *plan.Plan, d *plan.Definition) func(owner string) (states, sinks []string) {
+	inputsOfSinks := p.Report.SinkStates
+	if p.InSQL { // the report describes the plans that the queries had before they took the stored ones
+		inputsOfSinks = d.SinkOperators
+	}
+	index := sync.OnceValue(d.Dependents) // most pipelines have no holder
+	return func(owner string) (states, sinks []string) {
+		dependents := index()(owner)
 		for _, name := range slices.Sorted(maps.Keys(dependents)) {
-			if name != h.State && d.Roles.Is(name, plan.RoleNamed) {
-				h.States = append(h.States, name)
+			if name != owner && d.Roles.Is(name, plan.RoleNamed) {
+				states = append(states, name)
 			}
 		}
 		isDependent := func(name string) bool { return dependents[d.Roles.Owner(name)] }
 		for _, sink := range slices.Sorted(maps.Keys(inputsOfSinks)) {
 			if slices.ContainsFunc(inputsOfSinks[sink], isDependent) {
-				h.Sinks = append(h.Sinks, sink)
+				sinks = append(sinks, sink)
 			}
 		}
-		all = append(all, h)
+		return states, sinks
 	}
-	return all
 }
 
 func readsOnlyTables(d *plan.Definition, state string) bool {

@@ -86,20 +86,30 @@ func (r Reader) SharesRows(ctx context.Context, key []byte) (bool, error) {
 
 // EachValue calls f with the value of each key, and with each node, in no order.
 func (r Reader) EachValue(ctx context.Context, f func(val []byte)) error {
+	return r.VisitValues(ctx, func(val []byte) error {
+		f(val)
+		return nil
+	})
+}
+
+// VisitValues is like EachValue, but ends at the first error of f, and returns it.
+func (r Reader) VisitValues(ctx context.Context, f func(val []byte) error) error {
 	// A scan of all shards at once has no upper bound in each, so it would step over the deleted pages.
 	for shard := range r.Snapshot.Shards() {
 		for row, err := range r.unpacked(r.Snapshot.ScanShard(ctx, r.Schema.Name, shard, nil, []byte{state.IndexMark})) {
+			if err == nil {
+				err = f(row.Value)
+			}
 			if err != nil {
 				return err
 			}
-			f(row.Value)
 		}
 	}
 	return r.eachEntry(ctx, nil, func(e *Entry, _ []byte) error {
-		if !e.isPlaceholder() {
-			f(e.Value)
+		if e.isPlaceholder() {
+			return nil
 		}
-		return nil
+		return f(e.Value)
 	})
 }
 

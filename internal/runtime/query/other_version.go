@@ -17,12 +17,17 @@ var ErrOtherVersion = errors.New("the store has another version of the pipeline"
 
 // IsOwn reports whether the store has computed all that the reader's pipeline declares.
 func (a *Answers) IsOwn() bool {
+	return a.HasStoredPlan() && (a.gate.plan == nil || a.plan.AsWritten() == a.gate.plan.AsWritten())
+}
+
+// HasStoredPlan reports whether Plan describes the store's rows. It can be another version than the reader's.
+func (a *Answers) HasStoredPlan() bool {
 	for _, m := range a.mismatches { // order: any one decides
 		if m > plandiff.OneSided {
 			return false
 		}
 	}
-	return a.gate.plan == nil || a.plan.AsWritten() == a.gate.plan.AsWritten()
+	return true
 }
 
 // Pending returns the tables and views of the reader's file that the store's version lacks.

@@ -82,6 +82,11 @@ func Read(ctx context.Context, db Store) (Record, error) {
 		return nil, err
 	}
 	defer snap.Close() //nolint:errcheck // it only reads
+	return ReadAt(ctx, snap)
+}
+
+// ReadAt is Read for a snapshot.
+func ReadAt(ctx context.Context, snap *pebblestate.Snapshot) (Record, error) {
 	if _, exists := snap.Schema(State); !exists {
 		return nil, nil
 	}
