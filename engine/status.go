@@ -4,6 +4,7 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/notice"
 	"github.com/tridentd/tridentd/internal/runtime/run"
+	"github.com/tridentd/tridentd/internal/runtime/watermark"
 )
 
 // go doc does not show the members of an alias, so each comment lists them. TestStatusTypesDocumentEveryMember checks it.
@@ -25,6 +26,7 @@ import (
 //	Mirrors      []MirrorStatus     in the order of their sources
 //	Sinks        []SinkStatus       by name
 //	Watermarks   []txstate.Watermark  of the sources that have one, by name, as of the last committed batch
+//	EventTimes   []SourceTime       of the sources that have event time
 //	Left         []MirrorFailures   counted before the process last lost the lock; Mirrors then restart at zero
 //	Savepoints   *SavepointStatus   nil if no savepoints are scheduled
 //	Ledger       *LedgerStatus      nil until the run has inspected the ledger
@@ -110,8 +112,27 @@ type InFlight = run.InFlight
 //	LogEnd    int64            above End while an open transaction holds the partition back
 //	Oldest    time.Time        the timestamp of the oldest record that is fetched and not yet processed
 //	Err       error            why the partition cannot be read
+//	EventTime *PartitionTime   nil unless its source has event time
 //	Lag()     int64            End minus Committed, at least 0; -1 if either is unknown
 type PartitionStatus = run.PartitionStatus
+
+// PartitionTime is the progress of a partition in event time.
+//
+//	Latest         time.Time  the largest event time of its committed records; zero if it has had none
+//	Idle           bool       it does not hold the watermark back
+//	HoldsWatermark bool       it is the earliest partition of its source that is not idle or, if all are idle, the latest
+type PartitionTime = watermark.PartitionTime
+
+// SourceTime is the progress of a source in event time.
+//
+//	Source    string
+//	Watermark time.Time        as of the last committed batch; zero if there is none yet
+//	Lateness  time.Duration
+//	Idle      bool             all its partitions are idle
+//	HeldBy    batch.Partition  the partition that holds the watermark; it has no topic if the source has no partition
+//	HeldBack  time.Duration    how much further the watermark would be if HeldBy had reached the latest other partition
+//	Notice    string           empty unless that is much more than the lateness, or results wait for HeldBy's first record
+type SourceTime = watermark.SourceTime
 
 // DatabaseStatus describes a database whose tables are read with [Replicate].
 //

@@ -47,7 +47,7 @@ type Past struct {
 
 // LoadCarry reads what the last committed batch left.
 func (p *Program) LoadCarry(ctx context.Context, db Store, snap *txstate.Snapshot) (c Carry, err error) {
-	c.Times = watermark.New(p.plan)
+	var last *txstate.Entry
 	if snap.Txid > 0 {
 		for e, err := range db.Store().Entries(ctx, snap.Txid, snap.Txid) {
 			if err != nil {
@@ -56,17 +56,10 @@ func (p *Program) LoadCarry(ctx context.Context, db Store, snap *txstate.Snapsho
 			if err := CheckSemantics(&e); err != nil {
 				return c, err
 			}
-			c.Times.Take(p.plan, e.Watermarks)
+			last = &e
 		}
 	}
-	times := map[batch.Partition]int64{}
-	for _, at := range snap.Positions {
-		i, listed := p.SourceAt[at.Source]
-		if listed && at.Topic != "" && at.Joined != 0 && p.plan.Sources[i].Time != nil {
-			times[at.Partition] = at.EventTime
-		}
-	}
-	c.Times.Parts = c.Times.Parts.With(times)
+	c.Times = watermark.Restore(p.plan, snap.Positions, last)
 	if len(p.Windowed) > 0 {
 		if c.windows, err = loadWindows(ctx, db, p.Windowed); err != nil {
 			return c, err

@@ -58,6 +58,33 @@ func (p *planner) chooseIdle(b *batch.Batch) {
 	p.chooseAdvanced(b)
 }
 
+// idleNow returns the partitions that would be idle in a batch without data that began now. A quiet pipeline runs no
+// batches, so the last entry of its ledger can be out of date. Unlike chooseIdle, it changes nothing.
+func (p *planner) idleNow() watermark.Idleness {
+	now := p.cfg.Now()
+	var active []batch.Partition
+	for i, em := range p.sources.emitters {
+		rule := p.plan.Sources[i].Time
+		if rule == nil {
+			continue
+		}
+		active = append(active, batch.Partition{Source: em.ID()})
+		all := withSequences(p.aligner().status(em))
+		p.mu.Lock()
+		for _, st := range all {
+			c := p.cursors[st.Partition]
+			isQuiet := st.AtEnd && st.Err == nil && c != nil && !c.quietSince.IsZero()
+			isIdle := st.Dormant || isQuiet && now.Sub(c.quietSince) >= idleTimeout(rule)
+			if !isIdle {
+				active = append(active, st.Partition)
+			}
+		}
+		p.mu.Unlock()
+	}
+	sorting.Sort(active, batch.Partition.Compare)
+	return watermark.Idleness{Active: active}
+}
+
 // maxListedUnread is the number of partitions that are no longer read, such as deleted files, up to which a batch lists
 // them. Beyond it, the batch lists the active partitions instead, if those are fewer. It always does if some partitions
 // are archived.

@@ -49,3 +49,12 @@ func (x *Executor) WatermarkWarnings(unreadable []batch.Partition) []string {
 	p.Unreadable = unreadable
 	return append(p.Stalls(head.Waits(x.program)), p.Pins()...)
 }
+
+// EventTimes describes the event times of the last commit, with the partitions that are idle now. It does no I/O.
+func (x *Executor) EventTimes() *watermark.Overview {
+	if !x.program.Timed {
+		return new(watermark.Overview)
+	}
+	head, _ := x.line.state()
+	return head.Times.Overview(x.plan, x.planner.idleNow(), head.Waits(x.program))
+}

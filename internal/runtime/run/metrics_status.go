@@ -24,6 +24,7 @@ type statusMetrics struct {
 	savepoint struct{ txid, age, seconds, bytes, made, failing, failures *prometheus.Desc }
 	watermark struct{ time, lag, missing *prometheus.Desc }
 	view      struct{ suspended, failed, rows *prometheus.Desc }
+	eventTime eventTimeMetrics
 	vanished  *prometheus.Desc
 	database  databaseMetrics
 	cluster   clusterMetrics
@@ -98,6 +99,7 @@ func newStatusMetrics(labels prometheus.Labels) *statusMetrics {
 	m.savepoint.failing = desc("savepoint_failing", "1 while a savepoint that is due can't be made.")
 	m.savepoint.failures = desc("savepoint_failures_total",
 		"Failed attempts to create a scheduled savepoint since the process started.")
+	m.eventTime = newEventTimeMetrics(desc, partition)
 	m.database = newDatabaseMetrics(desc)
 	m.cluster, m.operators = newClusterMetrics(desc), newOperatorMetrics(desc)
 	m.slow = newSlowMetrics(desc)
@@ -153,7 +155,9 @@ func (m *statusMetrics) collect(out samples, st *Status) {
 			out.gauge(m.partition.oldest, float64(p.Oldest.UnixMilli())/1e3, labels...)
 		}
 		out.gauge(m.partition.unavailable, truth(p.Err != nil), labels...)
+		m.eventTime.collectPartition(out, p.EventTime, labels)
 	}
+	m.eventTime.collectSources(out, st.EventTimes)
 	m.database.collect(out, st.Databases)
 	for _, w := range st.Watermarks {
 		at := float64(w.Time) / 1e9

@@ -200,10 +200,13 @@ func (st *Status) addDelays(waits []string, retrying error) {
 }
 
 func (st *Status) addPartitions(x *exec.Executor, pl *plan.Plan) {
+	times := x.EventTimes()
+	st.EventTimes = times.Sources
 	var unreadable []batch.Partition
 	for _, em := range x.Emitters() {
 		for _, s := range em.Status() {
 			ps := PartitionStatus{Partition: s.Partition, Committed: -1, End: s.End, LogEnd: s.LogEnd, Err: s.Err}
+			ps.EventTime = times.Of(s.Partition)
 			if at, ok := x.CommittedAt(s.Partition); ok {
 				ps.Committed = at.Next
 			}

@@ -6,6 +6,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/notice"
+	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -40,6 +41,7 @@ type Status struct {
 // Findings is what a run knows about its input.
 type Findings struct {
 	Watermarks []txstate.Watermark
+	EventTimes []watermark.SourceTime
 	Rejected   []notice.Rejections // the rows rejected by this run
 	Warnings   []string
 	Open       []exec.OpenWindows // set when a bounded run has caught up
@@ -85,6 +87,7 @@ type PartitionStatus struct {
 	LogEnd    int64 // above End while an open transaction holds the partition back
 	Oldest    time.Time
 	Err       error
+	EventTime *watermark.PartitionTime // nil unless its source has event time
 }
 
 // Lag returns the number of offsets between Committed and End, or -1 if either is unknown. An End that was fetched

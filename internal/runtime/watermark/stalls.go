@@ -121,7 +121,7 @@ func (p *Progress) cause(source int, s stall) phrase.Phrase {
 	if p.Times.AllIdle(p.Plan).Marks[source] >= s.until {
 		return phrase.Of("%s becomes idle only after %s without records (send it a later record, or shorten %s)",
 			p.Plan.NamePartition(p.Times.Holder(src.ID, p.Idle)), plan.Duration(cmp.Or(src.Time.Idle, plan.DefaultIdle)),
-			phrase.Option("time.idle").InSQL("idle").InGo("engine.IdleAfter"))
+			idleOption)
 	}
 	if src.Time.Advances && p.Times.Marks[source] != txstate.NoTime {
 		return nil

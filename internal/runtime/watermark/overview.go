@@ -1,0 +1,172 @@
+package watermark
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// A partition is reported for holding the others back if it does so by more than skewFactor times the lateness, plus
+// skewMargin. The margin keeps a short lateness from turning every hiccup of a producer into a notice.
+const (
+	skewFactor = 2
+	skewMargin = time.Minute
+)
+
+// SourceTime is the progress of a source in event time. engine.SourceTime documents its fields.
+type SourceTime struct {
+	Source    string
+	Watermark time.Time
+	Lateness  time.Duration
+	Idle      bool
+	HeldBy    batch.Partition
+	HeldBack  time.Duration
+	Notice    string
+}
+
+// PartitionTime is the progress of a partition in event time. engine.PartitionTime documents its fields.
+type PartitionTime struct {
+	Latest         time.Time
+	Idle           bool
+	HoldsWatermark bool
+}
+
+// Overview describes the event times of a pipeline to its operators. No result depends on it.
+type Overview struct {
+	// Sources lists the sources that have event time, in the order of the plan.
+	Sources []SourceTime
+
+	times *Times
+	idle  Idleness
+}
+
+// Restore returns the times that a store holds. last is the ledger's last entry, or nil before the first batch.
+func Restore(p *plan.Plan, positions []txstate.SavedPosition, last *txstate.Entry) *Times {
+	t := New(p)
+	if last != nil {
+		t.Take(p, last.Watermarks)
+	}
+	joined := map[batch.Partition]int64{}
+	for _, at := range positions {
+		if _, isTimed := t.timed[at.Source]; isTimed && at.Topic != "" && at.Joined != 0 {
+			joined[at.Partition] = at.EventTime
+		}
+	}
+	t.Parts = t.Parts.With(joined)
+	return t
+}
+
+// StoredOverview returns the overview of what Restore returns. The idle partitions are those of the last batch.
+func StoredOverview(p *plan.Plan, positions []txstate.SavedPosition, last *txstate.Entry) *Overview {
+	var idle Idleness
+	if last != nil {
+		idle = Idleness{Idle: last.Idle, Active: last.Active}
+	}
+	return Restore(p, positions, last).Overview(p, idle, nil)
+}
+
+// Overview describes t, given the idle partitions. waits may be nil. Without them, a partition that has had no record
+// gets no notice.
+func (t *Times) Overview(p *plan.Plan, idle Idleness, waits []Wait) *Overview {
+	o := &Overview{times: t, idle: idle}
+	for i, src := range p.Sources {
+		if src.Time == nil {
+			continue
+		}
+		s := SourceTime{Source: src.ID, Watermark: timeOf(t.Marks[i]), Lateness: src.Time.Lateness}
+		s.HeldBy = t.Holder(src.ID, idle)
+		if s.HeldBy.Topic != "" {
+			s.Idle = idle.IsIdle(s.HeldBy) // an idle partition is the holder only if all are idle
+			if !s.Idle {
+				s.HeldBack, s.Notice = t.skew(p, i, s.HeldBy, waits)
+			}
+		}
+		o.Sources = append(o.Sources, s)
+	}
+	return o
+}
+
+// Of describes a partition. It returns nil if the partition's source has no event time.
+func (o *Overview) Of(q batch.Partition) *PartitionTime {
+	i := slices.IndexFunc(o.Sources, func(s SourceTime) bool { return s.Source == q.Source })
+	if i < 0 {
+		return nil
+	}
+	return &PartitionTime{Latest: timeOf(o.times.PartTime(q)), Idle: o.idle.IsIdle(q), HoldsWatermark: o.Sources[i].HeldBy == q}
+}
+
+// skew returns how much further a source's watermark would be if its holder had reached the latest of the partitions that
+// it is combined with. That is 0 if the holder has no time yet. The notice is empty unless the holder is worth reporting.
+func (t *Times) skew(p *plan.Plan, source int, holder batch.Partition, waits []Wait) (_ time.Duration, notice string) {
+	ahead, isUsed := t.latestWith(p, source)
+	if ahead == txstate.NoTime {
+		return 0, ""
+	}
+	rule := p.Sources[source].Time
+	name := p.NamePartition(holder)
+	at := t.PartTime(holder)
+	if at == txstate.NoTime {
+		wouldBeDue := func(w Wait) bool { return slices.Contains(w.Sources, source) && w.Until <= ahead-int64(rule.Lateness) }
+		if !slices.ContainsFunc(waits, wouldBeDue) {
+			return 0, ""
+		}
+		return 0, p.Speller().Sprintf("%s holds the watermark back: it has had no record yet, while other partitions have "+
+			"reached %s. It becomes idle after %s without records (shorten %s to wait less)", name, ShortTime(timeOf(ahead)),
+			plan.Duration(cmp.Or(rule.Idle, plan.DefaultIdle)), idleOption)
+	}
+	reached := timeOf(at)
+	remark := "The lateness is " + plan.Duration(rule.Lateness)
+	if mark := t.Marks[source]; mark != txstate.NoTime && timeOf(mark).Add(rule.Lateness).After(reached) {
+		reached = timeOf(mark).Add(rule.Lateness) // as when the holder has been idle
+		remark = "The watermark is already " + ShortTime(timeOf(mark)) + ", so earlier rows are late"
+	}
+	behind := max(timeOf(ahead).Sub(reached), 0)
+	if !isUsed || (behind-skewMargin)/skewFactor <= rule.Lateness {
+		return behind, ""
+	}
+	return behind, p.Speller().Sprintf("%s holds the watermark back by %s: its event time is %s, while other partitions have "+
+		"reached %s. %s", name, plan.Duration(behind.Round(time.Second)), ShortTime(timeOf(at)),
+		ShortTime(timeOf(ahead)), remark)
+}
+
+var idleOption = phrase.Option("time.idle").InSQL("idle").InGo("engine.IdleAfter")
+
+// latestWith returns the latest event time of a source and of those that share a state with it. isUsed reports whether
+// the source's watermark is the clock of any state.
+func (t *Times) latestWith(p *plan.Plan, source int) (latest int64, isUsed bool) {
+	latest, _ = t.Parts.Highest(p.Sources[source].ID)
+	for _, e := range p.Exchanges {
+		st := e.OwnState()
+		if st == nil || st.Clock != plan.ClockEvent || !slices.Contains(st.TimeSources, source) {
+			continue
+		}
+		isUsed = true
+		peers := peersIn(st, plan.Legacy{})
+		if !slices.Contains(peers, source) { // a table that seldom changes is always behind its readers
+			continue
+		}
+		for _, peer := range peers {
+			at, _ := t.Parts.Highest(p.Sources[peer].ID)
+			latest = max(latest, at)
+		}
+	}
+	return latest, isUsed
+}
+
+// ShortTime formats an event time for a message, in whole milliseconds.
+func ShortTime(t time.Time) string {
+	return t.UTC().Truncate(time.Millisecond).Format(time.RFC3339Nano)
+}
+
+// timeOf returns the zero time for txstate.NoTime.
+func timeOf(nanos int64) time.Time {
+	if nanos == txstate.NoTime {
+		return time.Time{}
+	}
+	return time.Unix(0, nanos).UTC()
+}
