@@ -91,6 +91,8 @@ type Status struct {
 	InFlight    []InFlight  `json:"in_flight"` // in txid order
 
 	Partitions []PartitionStatus `json:"partitions"` // in batch.Partition order
+	// EventTimes lists the sources that have event time. It is absent while the process has no store open.
+	EventTimes []SourceTime `json:"event_times,omitempty"`
 
 	// Databases lists the databases whose tables the pipeline replicates. Only the process that runs the batches
 	// reports them.
@@ -209,6 +211,8 @@ type PartitionStatus struct {
 	Oldest time.Time `json:"oldest,omitzero"`
 	// Error is what keeps the partition from being read.
 	Error string `json:"error,omitempty"`
+	// EventTime is nil unless its source has event time.
+	EventTime *PartitionTime `json:"event_time,omitempty"`
 }
 
 // MirrorStatus is the status of a mirror of the committed positions.

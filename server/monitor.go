@@ -98,6 +98,7 @@ type PartitionOffsets struct {
 	Group     *MirroredOffset `json:"group,omitempty"`
 	ZooKeeper *MirroredOffset `json:"zookeeper,omitempty"`
 	Error     string          `json:"error,omitempty"`
+	EventTime *PartitionTime  `json:"event_time,omitempty"`
 }
 
 // MirroredOffset is what a consumer group or ZooKeeper holds for a partition.

@@ -166,6 +166,14 @@ paths:
       responses:
         "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Offsets"}}}}
         default: {$ref: "#/components/responses/Error"}
+  /api/v1/waits:
+    get:
+      summary: The windows, sessions, rows and timers that hold results back, with what they wait for
+      description: Reads the store for up to 3 s. A standby without a journal has no store open, and fails.
+      x-role: reader
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Waits"}}}}
+        default: {$ref: "#/components/responses/Error"}
   /api/v1/doctor:
     get:
       summary: The findings of `tridentd doctor`. Takes up to 15 s.
@@ -764,6 +772,7 @@ components:
               lag: {type: integer}
               oldest: {type: string, format: date-time}
               error: {type: string}
+              event_time: {$ref: "#/components/schemas/PartitionTime"}
         mirrors:
           type: array
           items:
@@ -875,6 +884,10 @@ components:
               rows_emitted: {type: integer}
               spilled_bytes: {type: integer, description: By all steps so far}
               message: {type: string, description: "All this in one line, with the key that has the most rows"}
+        event_times:
+          description: The sources that have event time. Absent while the process has no store open.
+          type: array
+          items: {$ref: "#/components/schemas/SourceTime"}
         impaired_views:
           description: The views and sinks in SQL whose status in tridentd.views is neither current nor unknown
           type: array
@@ -1149,7 +1162,64 @@ components:
               group: {$ref: "#/components/schemas/MirroredOffset"}
               zookeeper: {$ref: "#/components/schemas/MirroredOffset"}
               error: {type: string}
+              event_time: {$ref: "#/components/schemas/PartitionTime"}
         errors: {type: array, items: {$ref: "#/components/schemas/Error"}}
+    PartitionTime:
+      description: Absent unless the partition's source has event time
+      type: object
+      required: [idle, holds_watermark]
+      properties:
+        latest: {type: string, format: date-time, description: The largest event time of its committed records, if any}
+        idle: {type: boolean, description: A process that runs no batches reports that of the last batch}
+        holds_watermark:
+          description: It is the earliest partition of its source that is not idle or, if all are idle, the latest
+          type: boolean
+    SourceTime:
+      type: object
+      required: [source, lateness_seconds, idle, held_back_seconds]
+      properties:
+        source: {type: string}
+        watermark: {type: string, format: date-time, description: Absent if there is none yet}
+        lateness_seconds: {type: number}
+        idle: {type: boolean, description: All its partitions are idle}
+        held_by: {$ref: "#/components/schemas/Partition"}
+        held_back_seconds:
+          description: How much further the watermark would be if held_by had reached the latest of the other partitions
+          type: number
+        notice:
+          description: Present if that is over twice the lateness plus a minute, or if results wait for held_by's first record
+          type: string
+    Waits:
+      type: object
+      required: [txid, waits]
+      properties:
+        txid: {type: integer}
+        waits: {type: array, items: {$ref: "#/components/schemas/Wait"}, description: In the order in which the steps run}
+    Wait:
+      type: object
+      required: [item, count, partial, waits_for, exact, message]
+      properties:
+        views: {type: array, items: {type: string}, description: "The views that wait, or the states in YAML and Go"}
+        sinks: {type: array, items: {type: string}}
+        step: {type: string, description: "In SQL, what the step computes, such as GROUP BY"}
+        item: {type: string, description: "What waits, such as open window, session, row or timer"}
+        count: {type: integer}
+        partial: {type: boolean, description: "Not all were counted. With a count of 0, there may be none."}
+        waits_for:
+          description: >-
+            watermark: a later record in held_by. record: one in any partition of the source, which is idle.
+            clock: the passing of time. match: the other row of a join. batch: the next batch.
+          enum: [watermark, record, clock, match, batch]
+        source: {type: string, description: The source whose watermark it waits for}
+        held_by: {$ref: "#/components/schemas/Partition"}
+        watermark: {type: string, format: date-time, description: Of that source}
+        due:
+          description: When the next is released. That is event time, or batch time if there is no source.
+          type: string
+          format: date-time
+        exact: {type: boolean, description: "If false, the next may be released later than due"}
+        error: {type: string, description: Why it is not known whether anything waits}
+        message: {type: string, description: All this in one line}
     Finding:
       type: object
       required: [level, subject, text]

@@ -48,6 +48,7 @@ func (s *Server) routes() []route {
 		{"GET /api/v1/operators", RoleReader, answer(s, c.light, operators)},
 		{"GET /api/v1/positions", RoleReader, s.positions},
 		{"GET /api/v1/offsets", RoleReader, answer(s, c.external, offsets)},
+		{"GET /api/v1/waits", RoleReader, answer(s, c.scan, waits)},
 		{"GET /api/v1/doctor", RoleReader, answer(s, c.external, findings)},
 
 		{"GET /api/v1/ledger", RoleReader, s.ledger},

@@ -56,6 +56,7 @@ var _ interface {
 	server.Checkpointer
 	server.Monitor
 	server.Profiler
+	server.WaitReporter
 	server.Browser
 	server.Historian
 	server.Auditor

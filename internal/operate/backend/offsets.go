@@ -28,11 +28,13 @@ func (b *Backend) Offsets(ctx context.Context) server.Offsets {
 	groups, keeper, errMirrors := datadir.Mirrored(asking, b.target())
 	snap, errStore := b.h.Positions(ctx)
 	st := b.Status(ctx)
+	known := st.Partitions
 	var errEnds error
 	if errStore == nil && (st.Role == engine.Standby.String() || b.Stopped()) {
 		st.Partitions, errEnds = b.surveyEnds(ctx, &snap)
 	}
 	o := OffsetsOf(snap.Positions, groups, keeper, st.Partitions)
+	addEventTimes(o.Partitions, known)
 	o.Txid, o.Databases = snap.Txid, st.Databases
 	errs := []error{errStore, errMirrors}
 	if joined, ok := errMirrors.(interface{ Unwrap() []error }); ok {
@@ -44,6 +46,28 @@ func (b *Backend) Offsets(ctx context.Context) server.Offsets {
 		}
 	}
 	return o
+}
+
+// addEventTimes copies the event times of a status to the partitions.
+func addEventTimes(to []server.PartitionOffsets, from []server.PartitionStatus) {
+	times := map[server.LedgerPartition]*server.PartitionTime{}
+	for _, p := range from {
+		times[server.LedgerPartition{Source: p.Source, Topic: p.Topic, Partition: p.Partition}] = p.EventTime
+	}
+	for i := range to {
+		to[i].EventTime = times[to[i].LedgerPartition]
+	}
+}
+
+// Waits implements server.WaitReporter.
+func (b *Backend) Waits(ctx context.Context) (server.Waits, error) {
+	sources := b.sampler.replica.status(b.h).EventTimes // first, so that they are not newer than the snapshot
+	v, snap, err := b.read()
+	if err != nil {
+		return server.Waits{}, err
+	}
+	defer snap.Close() //nolint:errcheck // nothing was written
+	return datadir.WaitsIn(ctx, v.answers, snap, sources)
 }
 
 // surveyEnds queries the sources for the ends of their partitions, which only the leader knows from memory.

@@ -173,6 +173,7 @@ func TestEveryOperationMatchesItsDescription(t *testing.T) {
 200 GET operators
 200 GET positions
 200 GET offsets
+200 GET waits
 200 GET doctor
 200 GET ledger?from=1&to=2
 200 GET batches

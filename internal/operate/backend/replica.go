@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/run"
+	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -28,7 +29,8 @@ type replica struct {
 type followed struct {
 	head   txstate.Snapshot
 	last   *txstate.Entry // nil if the ledger has none
-	totals exec.Profile   // of the batches since the first poll; the ledger has nothing on later stages
+	times  *watermark.Overview
+	totals exec.Profile // of the batches since the first poll; the ledger has nothing on later stages
 }
 
 func (r *replica) get() *followed {
@@ -71,18 +73,18 @@ func readFollowed(ctx context.Context, h *engine.Handle, before *followed) *foll
 		f.last, f.totals = before.last, cloneTotals(before.totals)
 		from = max(before.head.Txid, head.Txid-min(head.Txid, maxPolled)) + 1
 	}
-	if from > head.Txid {
-		return f
-	}
-	for e, err := range h.Entries(ctx, from, head.Txid) {
-		if err != nil {
-			return nil
+	if from <= head.Txid {
+		for e, err := range h.Entries(ctx, from, head.Txid) {
+			if err != nil {
+				return nil
+			}
+			f.last = &e
+			if counts {
+				addEntry(&f.totals, &e)
+			}
 		}
-		f.last = &e
-		if counts {
-			addEntry(&f.totals, &e)
-		}
 	}
+	f.times = watermark.StoredOverview(run.PlanOf(h.Supervisor()), head.Positions, f.last)
 	return f
 }
 
@@ -124,10 +126,12 @@ func (r *replica) status(h *engine.Handle) engine.Status {
 		return st
 	}
 	st.Last = f.last
+	st.EventTimes = f.times.Sources
 	for _, p := range f.head.Positions {
 		if p.Topic != "" {
 			st.Partitions = append(st.Partitions, engine.PartitionStatus{
 				Partition: p.Partition, Committed: p.Next, End: batch.NoOffset, LogEnd: batch.NoOffset,
+				EventTime: f.times.Of(p.Partition),
 			})
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/server"
 )
 
@@ -17,7 +18,7 @@ func StatusOf(s engine.Status) server.Status {
 		Started: s.Began.UTC(), Uptime: time.Since(s.Began).Seconds(),
 		Ready: len(s.Reasons) == 0, Reasons: s.Reasons, Stopping: s.Draining,
 		Epoch: s.Epoch, Committed: s.Txid, InFlight: []server.InFlight{}, Partitions: []server.PartitionStatus{},
-		Failing: s.Failing, Role: s.Role.String(), Warnings: s.Warnings,
+		Failing: s.Failing, Role: s.Role.String(), Warnings: s.Warnings, EventTimes: datadir.SourceTimesOf(s.EventTimes),
 	}
 	for _, r := range s.Rejected {
 		st.Rejected = append(st.Rejected, server.RejectedStatus(r))
@@ -42,6 +43,7 @@ func StatusOf(s engine.Status) server.Status {
 		ps := server.PartitionStatus{
 			Source: p.Source, Topic: p.Topic, Partition: p.Number,
 			Committed: p.Committed, End: p.End, LogEnd: p.LogEnd, Lag: p.Lag(), Oldest: p.Oldest,
+			EventTime: (*server.PartitionTime)(p.EventTime),
 		}
 		if p.Err != nil {
 			ps.Error = p.Err.Error()

@@ -26,6 +26,7 @@ func lagCommand(a *app) *cobra.Command {
 		Long: "lag compares the end offset of each partition with its committed offset, whether or not the pipeline is\n" +
 			"running. Deleted records are not counted, and those behind an open transaction have their own column.\n" +
 			"For PostgreSQL it also shows the log that has not been read, and the log that the replication slot retains.\n" +
+			"For sources with event time it shows that of each partition and, below a table, what results wait for.\n" +
 			"With --server it shows the offsets that the daemon last saw.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := CheckFormat(format); err != nil {
@@ -44,6 +45,10 @@ func lagCommand(a *app) *cobra.Command {
 			databases, unmeasured := datadir.Databases(ctx, t, head)
 			if err := printLag(a.out, lags, databases, failed == nil, format, time.Now()); err != nil {
 				return err
+			}
+			if format == FormatTable && head.Txid > 0 {
+				waits, unread := datadir.ReadWaits(cmd.Context(), t)
+				printWaits(a.out, head.SourceTimes(), waits, unread)
 			}
 			return errors.Join(failed, unmeasured)
 		},
@@ -67,7 +72,12 @@ func remoteLag(ctx context.Context, w io.Writer, client *server.Client, format s
 	for _, p := range st.Partitions {
 		lags = append(lags, datadir.LagOfStatus(p))
 	}
-	return printLag(w, lags, st.Databases, true, format, time.Now())
+	if err := printLag(w, lags, st.Databases, true, format, time.Now()); err != nil || format != FormatTable {
+		return err
+	}
+	waits, unread := waitsOf(ctx, client)
+	printWaits(w, st.EventTimes, waits, unread)
+	return nil
 }
 
 var lagColumns = []state.Column{
@@ -86,9 +96,11 @@ var lagColumns = []state.Column{
 // printLag prints the partitions and, below a table, the totals. complete says that every source has answered.
 func printLag(w io.Writer, lags []datadir.Lag, databases []server.DatabaseStatus, complete bool, format string, now time.Time) error {
 	var table [][]value.Value
+	var times []*server.PartitionTime
 	var total, held int64
 	var oldest time.Time
 	for _, l := range lags {
+		times = append(times, l.EventTime)
 		total += max(l.Lag, 0)
 		complete = complete && l.Lag >= 0
 		held += max(l.HeldBack, 0)
@@ -104,7 +116,7 @@ func printLag(w io.Writer, lags []datadir.Lag, databases []server.DatabaseStatus
 			known(l.Committed), known(l.End), known(l.Lag), known(l.HeldBack), when, age, noted(l.Note),
 		})
 	}
-	if err := printPartitions(w, format, lagColumns, table, databases); err != nil || format != FormatTable {
+	if err := printPartitions(w, format, lagColumns, table, databases, times); err != nil || format != FormatTable {
 		return err
 	}
 	line := fmt.Sprintf("total: lag %s, held back %s", humanize.Int(total), humanize.Int(held))

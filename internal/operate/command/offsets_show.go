@@ -80,7 +80,7 @@ func printOffsets(w io.Writer, o server.Offsets, format string) error {
 		row := []value.Value{value.StringOf(p.Source), value.StringOf(p.Topic), value.IntOf(int64(p.Partition)), known(p.Committed), txid}
 		table = append(table, slices.Concat(row, mirroredValues(p.Group), mirroredValues(p.ZooKeeper)))
 	}
-	err := printPartitions(w, format, offsetsColumns, table, o.Databases)
+	err := printPartitions(w, format, offsetsColumns, table, o.Databases, nil)
 	for _, e := range o.Errors {
 		err = errors.Join(err, e.Err())
 	}

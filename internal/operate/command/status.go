@@ -26,8 +26,8 @@ func statusCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   a.help.usage("status"),
 		Short: "Show the status of a running pipeline",
-		Long: "status shows whether the pipeline is ready, the lag of each partition, and the rows, size and time of each step\n" +
-			"of " + a.help.choose("each table and view", "the pipeline") + ". --format csv prints only the partitions.",
+		Long: "status shows whether the pipeline is ready, the lag and event time of each partition, what results wait for,\n" +
+			"and the rows, size and time of each step of " + a.help.choose("each table and view", "the pipeline") + ".\n--format csv prints only the partitions.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := CheckFormat(format); err != nil {
 				return err
@@ -66,6 +66,7 @@ func (a *app) printReport(ctx context.Context, client *server.Client, st *server
 	}
 	operators, unavailable := client.Operators(ctx)
 	disk := diskUsageOf(ctx, client)
+	waits, unread := waitsOf(ctx, client)
 	if format == FormatJSON {
 		enc := json.NewEncoder(w)
 		enc.SetIndent("", "  ")
@@ -73,11 +74,13 @@ func (a *app) printReport(ctx context.Context, client *server.Client, st *server
 			*server.Status
 			Operators []server.OperatorStats `json:"operators,omitempty"`
 			Disk      *server.DiskUsage      `json:"disk,omitempty"`
-		}{st, operators, disk})
+			Waits     []server.Wait          `json:"waits,omitempty"`
+		}{st, operators, disk, waits.Waits})
 	}
 	if err := printStatus(w, st, format, a.help.program); err != nil {
 		return err
 	}
+	printWaits(w, st.EventTimes, waits, unread)
 	w = safetext.NewWriter(w)
 	printBases(w, disk, a.help.program)
 	if unavailable != nil {
@@ -170,7 +173,9 @@ func printStatus(w io.Writer, st *server.Status, format, program string) error {
 		}
 	}
 	var table [][]value.Value
+	var times []*server.PartitionTime
 	for _, s := range st.Partitions {
+		times = append(times, s.EventTime)
 		note := s.Error
 		if note == "" && s.LogEnd > s.End && s.End >= 0 {
 			note = fmt.Sprintf("held back by an open transaction: the log ends at %d", s.LogEnd)
@@ -180,7 +185,7 @@ func printStatus(w io.Writer, st *server.Status, format, program string) error {
 			known(s.Committed), known(s.End), known(s.Lag), noted(note),
 		})
 	}
-	return printPartitions(w, format, statusColumns, table, st.Databases)
+	return printPartitions(w, format, statusColumns, table, st.Databases, times)
 }
 
 func printSavepointStatus(w io.Writer, s *server.SavepointStatus) {

@@ -27,7 +27,7 @@ func statusWithEnds(ctx context.Context, client *server.Client) (server.Status, 
 		if p.Committed >= 0 || p.End >= 0 {
 			st.Partitions = append(st.Partitions, server.PartitionStatus{
 				Source: p.Source, Topic: p.Topic, Partition: p.Partition,
-				Committed: p.Committed, End: p.End, LogEnd: p.LogEnd, Lag: p.Lag, Error: p.Error,
+				Committed: p.Committed, End: p.End, LogEnd: p.LogEnd, Lag: p.Lag, Error: p.Error, EventTime: p.EventTime,
 			})
 		}
 	}

@@ -64,16 +64,19 @@ var databaseColumns = []state.Column{
 	{Name: "loading", Type: "string"},
 }
 
-// printPartitions prints rows that begin with the name of a source, and the databases of those sources.
-func printPartitions(w io.Writer, format string, columns []state.Column, rows [][]value.Value, databases []server.DatabaseStatus) error {
+// printPartitions prints rows that begin with the name of a source, and the databases of those sources. times has
+// the event time of each row, and may be nil.
+func printPartitions(
+	w io.Writer, format string, columns []state.Column, rows [][]value.Value, databases []server.DatabaseStatus, times []*server.PartitionTime,
+) error {
 	if format == FormatTable || len(databases) == 0 {
 		printDatabases(w, databases)
-		return tablesOf(databases).printRows(NewPrinter(format, w), columns, rows)
+		return tablesOf(databases).printRows(NewPrinter(format, w), withEventTimes(columns, rows, times), rows)
 	}
 	for i, row := range rows {
 		rows[i] = append(row, databaseValues(databases, row[0].Str())...)
 	}
-	return printRows(NewPrinter(format, w), slices.Concat(columns, databaseColumns), rows)
+	return printRows(NewPrinter(format, w), withEventTimes(slices.Concat(columns, databaseColumns), rows, times), rows)
 }
 
 // databaseValues returns the cells of databaseColumns for a source.

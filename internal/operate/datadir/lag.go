@@ -26,6 +26,7 @@ type Lag struct {
 	HeldBack  int64     // offsets that an open transaction makes unreadable
 	Oldest    time.Time // of the first unprocessed record, if known
 	Note      string
+	EventTime *server.PartitionTime // nil unless its source has event time
 }
 
 // lagOf compares the range of a partition with its committed position, which is -1 if it has none.
@@ -55,6 +56,7 @@ func LagOfStatus(p server.PartitionStatus) Lag {
 	l := Lag{
 		Partition: batch.Partition{Source: p.Source, Topic: p.Topic, Number: p.Partition},
 		Committed: p.Committed, End: p.End, Lag: p.Lag, HeldBack: -1, Oldest: p.Oldest, Note: p.Error,
+		EventTime: p.EventTime,
 	}
 	if p.End >= 0 {
 		l.HeldBack = max(0, p.LogEnd-p.End)
@@ -113,6 +115,7 @@ func Lags(ctx context.Context, t *Target, st *Head) ([]Lag, error) {
 	for _, r := range slices.Concat(t.Plan.ReceivedByServer()...) {
 		ls = append(ls, receivedLag(r, st))
 	}
+	st.addEventTimes(ls)
 	return ls, failures(all)
 }
 

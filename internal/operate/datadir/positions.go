@@ -14,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/inbox"
+	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/txstate"
@@ -34,6 +35,8 @@ type Head struct {
 	// tables are replicated, by their names.
 	Status server.Status
 	Saved  map[string]receiver.Saved
+
+	stored *watermark.Overview // nil unless the store was read directly
 }
 
 // ReadHead reads the head from the running process or the data directory. It is zero if the pipeline has never run.
@@ -43,6 +46,9 @@ func ReadHead(ctx context.Context, t *Target) (Head, error) {
 	read := func(db *pebblestate.DB) error {
 		snap, err := archive.LoadAll(ctx, db.Store())
 		s = Head{Txid: snap.Txid, Epoch: snap.Epoch, Positions: snap.Positions}
+		if err == nil {
+			s.stored, err = storedTimes(ctx, t.Plan, db.Store(), &snap)
+		}
 		if err == nil && t.Plan.Connections() != nil {
 			s.Saved, err = inbox.SavedBy(ctx, db)
 		}
