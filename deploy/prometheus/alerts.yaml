@@ -98,6 +98,14 @@ groups:
           summary: "Pipeline {{ $labels.pipeline }} reads source {{ $labels.source }}, but its watermark does not advance."
           runbook: runbook.md#tridentdwatermarkstuck
 
+      - alert: TridentdWatermarkHeldBack
+        expr: max by (namespace, job, pipeline, source) (tridentd_watermark_held_back_seconds) > 3600
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "One partition of source {{ $labels.source }} holds pipeline {{ $labels.pipeline }} back by {{ $value | humanizeDuration }}."
+          runbook: runbook.md#tridentdwatermarkheldback
+
       - alert: TridentdFieldVanished
         expr: max by (namespace, job, pipeline, source, field) (tridentd_field_vanished) > 0
         for: 5m

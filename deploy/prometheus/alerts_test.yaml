@@ -196,6 +196,18 @@ tests:
         exp_samples:
           - {labels: '{alertname="TridentdWatermarkStuck", pipeline="p", source="stuck"}', value: 1}
 
+  - name: one partition stays hours behind the others
+    interval: 1m
+    input_series:
+      - {series: 'tridentd_watermark_held_back_seconds{pipeline="p", instance="a", source="behind"}', values: 10800x40}
+      - {series: 'tridentd_watermark_held_back_seconds{pipeline="p", instance="a", source="recovers"}', values: 10800x20 5x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 29m, exp_samples: []}
+      - expr: *firing
+        eval_time: 35m
+        exp_samples:
+          - {labels: '{alertname="TridentdWatermarkHeldBack", pipeline="p", source="behind"}', value: 1}
+
   - name: a producer renames a field
     interval: 1m
     input_series:
