@@ -5,3 +5,4 @@ import "./usage.test";
 import "./values.test";
 import "./browser.test";
 import "./browser-sql.test";
+import "./browser-waits.test";

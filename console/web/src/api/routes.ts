@@ -18,6 +18,7 @@ export const api = {
   history: () => query<S.History>("history"),
   graph: () => query<S.Graph>("graph"),
   offsets: () => query<S.Offsets>("offsets"),
+  waits: () => query<S.Waits>("waits"),
   doctor: () => query<S.Finding[]>("doctor"),
   batches: (params: Params) => query<S.Batches>("batches", params),
   batch: (txid: string | number) => query<S.LedgerEntry>(`batches/${encodeURIComponent(txid)}`),

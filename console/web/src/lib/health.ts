@@ -45,6 +45,7 @@ export function withMaster(own: Status): Status {
     ...own,
     ...{ mirrors, sinks, savepoints, ledger, rejected, batch_seconds },
     slow: master.slow ?? own.slow,
+    event_times: master.event_times ?? own.event_times,
     ready: own.ready && master.ready,
     reasons: [...new Set([...(own.reasons ?? []), ...(master.reasons ?? [])])],
     warnings: [...new Set([...(own.warnings ?? []), ...(master.warnings ?? [])])],
@@ -100,7 +101,7 @@ export function healthOf(status: Status, samples: Sample[]): Health {
     return impairedViews(status) ?? { tone: "ok", label: "Healthy", title: "All slots are ready", detail };
   }
   const own = loading(status) ?? stall(status, samples) ?? impairedViews(status) ?? pace(samples);
-  return own.tone === "ok" ? (lateViews(status) ?? own) : own;
+  return own.tone === "ok" ? (lateViews(status) ?? heldBack(status) ?? own) : own;
 }
 
 /** What is known about a daemon that no longer answers. `ended` says that `last` is the status with which it closed. */
@@ -174,6 +175,26 @@ function impairedViews(status: Status): Health | undefined {
 function lateViews(status: Status): Health | undefined {
   const late = viewsThatAre(status, "stale", "loading", "drifted");
   return warningOf(late, "Not current", `${plural(late.length, "view")} may differ from the sources`);
+}
+
+function heldBack({ event_times: sources = [] }: Status): Health | undefined {
+  const notices = sources.flatMap((source) => source.notice ?? []);
+  if (notices.length === 0) return undefined;
+  // A notice begins with the name of a partition, which must keep its case.
+  const lines = notices.slice(0, MAX_REASONS).map((notice) => `${notice}.`);
+  if (notices.length > MAX_REASONS) lines.push(`And ${integer(notices.length - MAX_REASONS)} more.`);
+  return {
+    tone: "warn",
+    label: "Held back",
+    title:
+      notices.length === 1
+        ? "One partition holds the watermark back"
+        : `${plural(notices.length, "partition")} hold watermarks back`,
+    detail: lines.join("\n"),
+    remedy:
+      "check the partition's producer and its clock. Results in event time wait until it catches up or becomes idle",
+    see: "offsets",
+  };
 }
 
 function failedViews({ failed_views: views = [] }: Status): Health | undefined {

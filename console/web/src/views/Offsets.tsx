@@ -2,7 +2,7 @@ import { useMemo, useState } from "preact/hooks";
 import { useQuery } from "../api/hooks";
 import { api } from "../api/routes";
 import type { Finding, MirroredOffset, Offsets as OffsetsAnswer } from "../api/schema";
-import { integer, NONE, partitionName, plural, sentence, sum } from "../lib/format";
+import { dateTime, duration, epochSeconds, integer, NONE, partitionName, plural, sentence, sum } from "../lib/format";
 import { Button, Filter } from "../ui/controls";
 import { TxidLink } from "../ui/data";
 import { Badge, Empty, Loaded, Meter, Notice } from "../ui/feedback";
@@ -40,6 +40,10 @@ function Partitions({ offsets }: { offsets: OffsetsAnswer }) {
   const failing = partitions.filter((p) => p.error).length;
   const exact = partitions.filter((p) => partitionName(p) === filter);
   const rows = exact.length > 0 ? exact : partitions.filter((p) => partitionName(p).includes(filter));
+  const latest = latestBySource(partitions);
+  const behind = ({ source, event_time: time }: Partition) =>
+    time?.latest ? (latest.get(source) ?? 0) - epochSeconds(time.latest) : 0;
+  const holders = partitions.filter((p) => p.event_time?.holds_watermark);
   const mirror = (name: string, field: "group" | "zookeeper") =>
     partitions.some((p) => p[field]) &&
     ({ name, kind: "number", cell: (p: Partition) => <Mirrored offset={p[field]} committed={p.committed} /> } as const);
@@ -75,6 +79,7 @@ function Partitions({ offsets }: { offsets: OffsetsAnswer }) {
       </Stats>
       <Databases databases={offsets.databases} />
       <Card title="Partitions" actions={<Filter label="Filter partitions" value={filter} onChange={setFilter} />}>
+        {partitions.length > PAGE_SIZE && holders.length > 0 && <Holders partitions={holders} onPick={setFilter} />}
         {partitions.length > PAGE_SIZE && <Heatmap partitions={partitions} maxLag={maxLag} onPick={setFilter} />}
         {rows.length === 0 ? (
           <Empty title={filter ? "No partition matches the filter" : "No partition has been opened yet"} />
@@ -95,6 +100,12 @@ function Partitions({ offsets }: { offsets: OffsetsAnswer }) {
                   </>
                 ),
                 rank: (p) => p.lag,
+              },
+              latest.size > 0 && {
+                name: "Event time",
+                kind: "number",
+                cell: (p) => <EventTime time={p.event_time} behind={behind(p)} />,
+                rank: (p) => (p.event_time?.holds_watermark ? Number.MAX_VALUE : behind(p)),
               },
               { name: "Committed", kind: "number", cell: (p) => <Offset value={p.committed} /> },
               mirror("Kafka group", "group"),
@@ -121,6 +132,53 @@ function Partitions({ offsets }: { offsets: OffsetsAnswer }) {
         )}
       </Card>
     </>
+  );
+}
+
+/** The latest event time of each source that has event time, in seconds since 1970. */
+function latestBySource(partitions: Partition[]): Map<string, number> {
+  const latest = new Map<string, number>();
+  for (const { source, event_time: time } of partitions) {
+    if (!time) continue;
+    const seconds = time.latest ? epochSeconds(time.latest) : -Infinity;
+    latest.set(source, Math.max(seconds, latest.get(source) ?? -Infinity));
+  }
+  return latest;
+}
+
+/** `behind` is the number of seconds to the latest partition of the same source. */
+function EventTime({ time, behind }: { time: Partition["event_time"]; behind: number }) {
+  if (!time) return <span class="faint">{NONE}</span>;
+  const note = [time.idle && "idle", behind >= 1 && `${duration(Math.round(behind))} behind`]
+    .filter(Boolean)
+    .join(", ");
+  return (
+    <>
+      {time.latest ? dateTime(time.latest) : <span class="faint">no record yet</span>}
+      {note && <small>{note}</small>}
+      {time.holds_watermark && (
+        <small>
+          <Badge tone="info">holds the watermark</Badge>
+        </small>
+      )}
+    </>
+  );
+}
+
+/** Leads to the partitions that hold the watermarks, which may be on any page of the table. */
+function Holders({ partitions, onPick }: { partitions: Partition[]; onPick: (name: string) => void }) {
+  return (
+    <p class="legend">
+      {partitions.length === 1 ? "The watermark is held by" : "The watermarks are held by"}
+      {partitions
+        .slice(0, PAGE_SIZE)
+        .map(partitionName)
+        .map((name) => (
+          <Button key={name} onClick={() => onPick(name)}>
+            {name}
+          </Button>
+        ))}
+    </p>
   );
 }
 

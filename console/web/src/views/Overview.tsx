@@ -27,6 +27,7 @@ import { Cluster } from "./Cluster";
 import { Databases } from "./Databases";
 import type { ViewProps } from "./props";
 import { Sessions } from "./Sessions";
+import { Waits } from "./Waits";
 
 const SPANS = [
   ["60", "1 min"],
@@ -66,6 +67,7 @@ export function Overview({ status }: ViewProps) {
       <Problems status={status} />
       <Page title="Overview" actions={<Segments label="Time span" value={span} options={SPANS} onChange={setSpan} />}>
         <Figures status={status} samples={samples} memoryLimit={memoryLimit} />
+        <Waits status={status} />
         {status.cluster && <Cluster cluster={status.cluster} />}
         <Databases databases={status.databases} />
         {charts}

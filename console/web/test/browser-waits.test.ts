@@ -1,0 +1,82 @@
+import assert from "node:assert/strict";
+import { after, afterEach, before, describe, test } from "node:test";
+import { type Daemon, READER_TOKEN, start } from "./daemon";
+import { cells, click, closeBrowser, open, openBrowser, page, problems, same, shows, signIn } from "./page";
+
+const pipeline = `
+SET pipeline = 'shop';
+CREATE TABLE orders (customer text, at timestamptz) WITH (
+  connector = 'file', paths = 'orders-*.jsonl', format = 'json', event_time = 'at', lateness = '1m', idle = '1h'
+);
+CREATE MATERIALIZED VIEW hourly AS
+  SELECT window_start, count(*) AS n FROM orders, tumble(at, interval '1 hour') GROUP BY window_start;
+`;
+
+const order = (time: string) => `{"customer":"ann","at":"2024-05-01T${time}:00Z"}\n`;
+
+let daemon: Daemon;
+
+// The tests share one daemon and one page, and run in this order.
+describe("a partition that is three hours behind, in Chromium", () => {
+  before(async () => {
+    daemon = await start("run shop.sql", {
+      "shop.sql": pipeline,
+      "orders-a.jsonl": order("12:10"),
+      "orders-b.jsonl": order("09:10"),
+      "orders-c.jsonl": order("12:05"),
+    });
+    await openBrowser(() => daemon.url);
+    await page.goto(daemon.url);
+    await signIn(READER_TOKEN);
+  });
+
+  after(async () => {
+    await closeBrowser();
+    await daemon?.kill();
+  });
+
+  afterEach(() => assert.deepEqual(problems.splice(0), []));
+
+  const waiting = () => cells("Waiting results", "Views and sinks", "What waits", "Waits for", "Next result due");
+
+  test("the overview names the partition, and what waits for it", async () => {
+    await shows("One partition holds the watermark back");
+    await shows("orders/orders-b.jsonl-0 holds the watermark back by 3h");
+    assert.equal(await page.getByText("Healthy and keeping up").count(), 0);
+    await same(waiting, () => [
+      [
+        "hourlyGROUP BY",
+        "2 open windows",
+        "orders/orders-b.jsonl-0a later record in this partition",
+        "2024-05-01 10:00:0051 min after the watermark",
+      ],
+    ]);
+  });
+
+  test("the offsets have each partition's event time", async () => {
+    await click("link", "Show offsets");
+    await same(
+      () => cells("Partitions", "Event time"),
+      () => [
+        ["2024-05-01 12:10:00"],
+        ["2024-05-01 09:10:003 h behindholds the watermark"],
+        ["2024-05-01 12:05:005 min behind"],
+      ],
+    );
+  });
+
+  test("the notice ends when the partition has caught up", async () => {
+    await open("overview");
+    await daemon.append("orders-b.jsonl", order("12:09"));
+    await daemon.append("orders-c.jsonl", order("12:08"));
+    await shows("Healthy and keeping up");
+    await same(waiting, () => [
+      [
+        "hourlyGROUP BY",
+        "1 open window",
+        "orders/orders-c.jsonl-0a later record in this partition",
+        "2024-05-01 13:00:0053 min after the watermark",
+      ],
+    ]);
+  });
+});
