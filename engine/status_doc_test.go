@@ -30,6 +30,8 @@ func TestStatusTypesDocumentEveryMember(t *testing.T) {
 		FailedView{},
 		SlowWork{},
 		DatabaseStatus{},
+		PartitionTime{},
+		SourceTime{},
 	} {
 		types[reflect.TypeOf(v).Name()] = reflect.TypeOf(v)
 	}
@@ -68,7 +70,7 @@ func members(t reflect.Type) []string {
 			if f.Anonymous && f.Name == "Findings" { // it has no alias, so Status lists its fields
 				all = append(all, members(f.Type)...)
 			} else if f.IsExported() {
-				all = append(all, f.Name+" "+strings.NewReplacer("run.", "", "notice.", "", "exec.", "").Replace(f.Type.String()))
+				all = append(all, f.Name+" "+strings.NewReplacer("run.", "", "notice.", "", "exec.", "", "watermark.", "").Replace(f.Type.String()))
 			}
 			if f.Anonymous {
 				for m := range reflect.PointerTo(f.Type).Methods() {
