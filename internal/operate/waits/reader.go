@@ -121,7 +121,8 @@ func (r *reader) examine(
 	}
 	seen := 0
 	add := func(value []byte) error {
-		if seen++; seen > maxValues || seen%clockEvery == 0 && time.Now().After(r.examineUntil) {
+		seen++
+		if seen > maxValues || seen%clockEvery == 0 && time.Now().After(r.examineUntil) {
 			return errEnough
 		}
 		for i, kind := range kinds {
