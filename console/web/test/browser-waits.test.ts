@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { after, afterEach, before, describe, test } from "node:test";
-import { type Daemon, READER_TOKEN, start } from "./daemon";
+import { type Daemon, MARKUP, READER_TOKEN, start } from "./daemon";
 import { cells, click, closeBrowser, open, openBrowser, page, problems, same, shows, signIn } from "./page";
 
 const pipeline = `
@@ -10,6 +10,8 @@ CREATE TABLE orders (customer text, at timestamptz) WITH (
 );
 CREATE MATERIALIZED VIEW hourly AS
   SELECT window_start, count(*) AS n FROM orders, tumble(at, interval '1 hour') GROUP BY window_start;
+CREATE TABLE clicks (customer text, n bigint) WITH (connector = 'file', paths = 'clicks.jsonl', format = 'json');
+CREATE MATERIALIZED VIEW latest AS SELECT DISTINCT ON (customer) customer, n FROM clicks ORDER BY customer, n DESC;
 `;
 
 const order = (time: string) => `{"customer":"ann","at":"2024-05-01T${time}:00Z"}\n`;
@@ -17,10 +19,11 @@ const order = (time: string) => `{"customer":"ann","at":"2024-05-01T${time}:00Z"
 let daemon: Daemon;
 
 // The tests share one daemon and one page, and run in this order.
-describe("a partition that is three hours behind, in Chromium", () => {
+describe("the explanations of missing and slow results, in Chromium", () => {
   before(async () => {
     daemon = await start("run shop.sql", {
       "shop.sql": pipeline,
+      "clicks.jsonl": "",
       "orders-a.jsonl": order("12:10"),
       "orders-b.jsonl": order("09:10"),
       "orders-c.jsonl": order("12:05"),
@@ -58,6 +61,7 @@ describe("a partition that is three hours behind, in Chromium", () => {
     await same(
       () => cells("Partitions", "Event time"),
       () => [
+        ["–"],
         ["2024-05-01 12:10:00"],
         ["2024-05-01 09:10:003 h behindholds the watermark"],
         ["2024-05-01 12:05:005 min behind"],
@@ -78,5 +82,16 @@ describe("a partition that is three hours behind, in Chromium", () => {
         "2024-05-01 13:00:0053 min after the watermark",
       ],
     ]);
+  });
+
+  test("a key with half of the rows is named, as text, and the pipeline stays healthy", async () => {
+    assert.equal(await page.getByText("Hot key").count(), 0);
+    const clicks = Array.from({ length: 4000 }, (_, n) => JSON.stringify({ customer: n % 2 ? MARKUP : `c${n}`, n }));
+    await daemon.append("clicks.jsonl", `${clicks.join("\n")}\n`);
+    await shows("Hot key");
+    const text = await page.locator(".notice", { hasText: "Hot key" }).textContent();
+    assert.match(text ?? "", /% of the recent rows of .* in view latest .* have customer = "<img src=x/);
+    assert.equal(await page.locator("#injected, main img[src=x]").count(), 0, "user data became markup");
+    await shows("Healthy and keeping up");
   });
 });

@@ -178,3 +178,21 @@ test("a daemon that no longer answers is described by its last status", () => {
   assert.equal(healthAfter(recovered, false).label, "Disconnected");
   assert.equal(healthAfter(undefined, false).label, "Disconnected");
 });
+
+test("a partition that holds the watermark back is reported, also by a worker, unless something is worse", () => {
+  const source = { source: "in", lateness_seconds: 0, idle: false, held_back_seconds: 9000 };
+  const event_times = [{ ...source, notice: "in/t-2 holds the watermark back" }];
+  const calm = history(() => ({}));
+  assert.equal(healthOf({ ...running, event_times: [source] }, calm).label, "Healthy");
+  assert.equal(healthOf({ ...running, event_times }, calm).detail, "in/t-2 holds the watermark back.");
+  assert.equal(healthOf({ ...running, event_times, paused: true }, calm).label, "Pausing");
+
+  const cluster = {
+    worker: "b",
+    master: "a",
+    workers: ["a", "b"],
+    slots: [],
+    master_status: { ...running, event_times },
+  };
+  assert.equal(healthOf(withMaster({ ...running, role: "standby", cluster }), calm).label, "Held back");
+});

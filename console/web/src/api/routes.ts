@@ -17,6 +17,7 @@ export const api = {
   session: () => query<S.Session>("session"),
   history: () => query<S.History>("history"),
   graph: () => query<S.Graph>("graph"),
+  operators: () => query<S.OperatorStats[]>("operators"),
   offsets: () => query<S.Offsets>("offsets"),
   waits: () => query<S.Waits>("waits"),
   doctor: () => query<S.Finding[]>("doctor"),

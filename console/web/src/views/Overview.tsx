@@ -25,6 +25,7 @@ import { Card, Facts, Page, Stat, Stats } from "../ui/layout";
 import { Table } from "../ui/Table";
 import { Cluster } from "./Cluster";
 import { Databases } from "./Databases";
+import { HotKeys } from "./HotKeys";
 import type { ViewProps } from "./props";
 import { Sessions } from "./Sessions";
 import { Waits } from "./Waits";
@@ -108,6 +109,7 @@ function Problems({ status }: { status: Status }) {
           {sentence(warning)}
         </Notice>
       ))}
+      <HotKeys status={status} />
       {status.histories && (
         <Notice tone="info" title="Some results have an accepted or partial history">
           {status.histories.map((h) => `${h.name} (${h.kind}) counts as written since ${h.since}.`).join(" ")}
