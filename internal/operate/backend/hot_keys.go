@@ -67,8 +67,8 @@ func keyText(p *plan.Plan, op *run.Operator, c state.Column, v value.Value) stri
 		return hotkey.Omitted
 	case v.Kind() == value.String: // also the start of a long value
 		return v.Str()
-	case !isDeclared:
-		t = sqltype.OfColumn(types.Of(types.Named(c.Type)).Type)
+	case !isDeclared: // a time may then be a date or a local timestamp, which another zone than UTC would shift
+		return query.TextOf(v, sqltype.OfColumn(types.Of(types.Named(c.Type)).Type), "UTC")
 	}
 	return query.TextOf(v, t, p.Definition.TimeZone)
 }

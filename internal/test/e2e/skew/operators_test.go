@@ -89,6 +89,15 @@ func TestValuesAreShownAsInAQuery(t *testing.T) {
 	})
 }
 
+func TestUnnamedDateKeepsItsDay(t *testing.T) {
+	t.Parallel()
+	j := e2e.SQLJob(t, "SET timezone = 'America/New_York';\n"+ordersInSQL+
+		"CREATE MATERIALIZED VIEW due AS SELECT count(*) FROM orders GROUP BY customer, at::date + 1;")
+	wantHotKeys(t, runOrders(j, 1), byPurpose, map[string]string{
+		"view due: GROUP BY": byCustomer + " ?column?=2020-09-14 00:00:00+00",
+	})
+}
+
 func TestOperatorsOfYAML(t *testing.T) {
 	t.Parallel()
 	j := e2e.NewJob(t, nil, `pipeline: shop
