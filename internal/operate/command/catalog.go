@@ -100,9 +100,7 @@ func dataRoot(data, beside string) string {
 // target is like resolve for a command that takes no further arguments.
 func (c *catalog) target(args []string, data string) (*datadir.Target, error) {
 	t, rest, err := c.resolve(args, data)
-	if missing, ok := errors.AsType[*missingFileError](err); ok {
-		missing.takesOnlyFile = true
-	}
+	noteOnlyFile(err)
 	if err == nil && len(rest) > 0 {
 		return nil, usage.Errorf("unexpected argument %q", rest[0])
 	}
@@ -139,7 +137,7 @@ func (c *catalog) find(args []string) (p *engine.Pipeline, beside string, rest [
 		if c.load != nil && isFile(args[0]) {
 			p, err := c.loadFile(args[0])
 			if err != nil {
-				return nil, "", nil, c.help.suggestInit(args[0], err)
+				return nil, "", nil, c.help.suggestInit(args, err)
 			}
 			c.loaded[args[0]] = p
 			return p, filepath.Dir(args[0]), args[1:], nil

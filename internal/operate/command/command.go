@@ -71,7 +71,7 @@ func (p Program) Execute(ctx context.Context, args []string, stdout, stderr io.W
 	if err == nil {
 		return exitDone
 	}
-	err = a.speller().Error(suggestFile(err, cmd.CommandPath()))
+	err = a.speller().Error(suggestFile(err, cmd, args))
 	text := maskArguments(errorLine(err), args)
 	if logsJSON(cmd) {
 		logLastError(stderr, text, err)

@@ -152,6 +152,7 @@ func (c *catalog) withDaemon(args []string, data string, f func(*server.Client) 
 		return f(c.client)
 	}
 	dir, rest, err := c.dataDir(args, data)
+	noteOnlyFile(err)
 	if err == nil {
 		err = noArguments(rest)
 	}
