@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/internal/base/invariant"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -21,6 +22,13 @@ import (
 // the limits in less time, the ledger grows meanwhile.
 const baseEvery = time.Minute
 
+// baseRetryMax is the longest pause after the copy of a cluster's slots has failed.
+const baseRetryMax = 10 * time.Minute
+
+// maxClusterBases limits the base snapshots of a cluster's master. Each is a full copy of all states, which the other
+// workers copy in turn.
+const maxClusterBases = 3
+
 // retention decides what to trim from the ledger, and trims it. Only the trimmer's goroutine uses it.
 //
 // A replay starts at txid 1 or, once that is trimmed, at a base: a snapshot of the store as of an earlier txid. A new
@@ -29,7 +37,8 @@ const baseEvery = time.Minute
 // pass it. Entries that a savepoint needs (see holdings) are kept beyond the limits, up to HeldAge and HeldBytes.
 //
 // A change of the pipeline needs a base too. In one process, the change makes it. In a cluster that takes a copy of all
-// slots, so a pass makes it while batches continue. If that copy is lost, a later pass makes a base at a later txid.
+// slots, so a pass makes it while batches continue, and keeps at most maxClusterBases. If that copy is lost, as when a
+// slot moves, a later pass makes a base at a later txid.
 //
 // Invariant: the ledger is never trimmed beyond the latest base, and that base is never removed. pass asserts both
 // (TestNothingIsTrimmedWithoutABase).
@@ -46,6 +55,8 @@ type retention struct {
 	baseBegun func()
 	// unchanged is the range of the ledger in which searchChange has last found nothing.
 	unchanged struct{ base, last batch.Txid }
+	backoff   time.Duration // after the last failed copy of a cluster's slots; zero after a success
+	retryAt   time.Time
 }
 
 // ledgerBounds fills in the defaults.
@@ -102,19 +113,14 @@ func (r *retention) pass(ctx context.Context, db *pebblestate.DB) error {
 	intervalPassed := r.made.IsZero() || v.now.Sub(r.made) >= r.every
 	baseDue := newest+1 < half && intervalPassed
 	if (lost || baseDue) && v.last > newest {
-		began := time.Now()
-		txid, bytes, err := stores.MakeBaseInSteps(ctx, db, v.now, r.baseBegun)
-		if err != nil {
-			return fmt.Errorf("making a base: %w", err)
+		if begin, err = r.addBase(v, begin); err != nil {
+			return err
 		}
-		r.made = v.now
-		newest = txid
-		begin = append(begin, txid)
-		r.log.Info("the ledger has a new base snapshot for replays",
-			"txid", uint64(txid), "bytes", bytes, "took", time.Since(began).Round(time.Millisecond))
-	} else {
-		r.baseBegun()
+		if len(begin) > 0 {
+			newest = begin[len(begin)-1]
+		}
 	}
+	r.baseBegun()
 	bound, err := v.overdue(r.limits)
 	if err != nil {
 		return err
@@ -158,6 +164,38 @@ func (r *retention) pass(ctx context.Context, db *pebblestate.DB) error {
 		r.seen = seen
 	}
 	return errors.Join(unknown, err)
+}
+
+// addBase makes a base, and returns the txids of the bases afterwards. A cluster's copy can fail for as long as slots
+// move, and is expensive. That is only logged, so that the ledger is still trimmed, and further attempts back off.
+func (r *retention) addBase(v *ledgerView, bases []batch.Txid) ([]batch.Txid, error) {
+	isCopy := v.db.Placement().Seeded
+	if isCopy && v.now.Before(r.retryAt) {
+		return bases, nil
+	}
+	if surplus := len(bases) - (maxClusterBases - 1); isCopy && surplus > 0 {
+		bases = bases[surplus:]
+		if err := v.db.RemoveBases(bases[0]); err != nil {
+			return nil, err
+		}
+	}
+	began := time.Now()
+	txid, bytes, err := stores.MakeBaseInSteps(v.ctx, v.db, v.now, r.baseBegun)
+	if err != nil && (!isCopy || v.ctx.Err() != nil || errors.Is(err, pebblestate.ErrClosed)) {
+		return nil, fmt.Errorf("making a base: %w", err)
+	}
+	if err != nil {
+		r.backoff = delay.Next(r.backoff, trimEvery, baseRetryMax)
+		r.retryAt = r.now().Add(r.backoff)
+		r.log.Warn("the slots could not be copied for a base snapshot; after a change of the pipeline, the batches until "+
+			"the next one cannot be replayed", "error", err, "again_in", r.backoff)
+		return bases, nil
+	}
+	r.made = v.now
+	r.backoff = 0
+	r.log.Info("the ledger has a new base snapshot for replays",
+		"txid", uint64(txid), "bytes", bytes, "took", time.Since(began).Round(time.Millisecond))
+	return append(bases, txid), nil
 }
 
 // hold returns the first txid to keep. It lowers bound so that the entries after the oldest savepoint stay, within

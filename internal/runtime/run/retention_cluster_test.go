@@ -93,13 +93,12 @@ func TestBatchesContinueWhileTheBaseOfAChangeIsCopied(t *testing.T) {
 	w.plan = 3
 	must(w.db.SetPlan(t.Context(), pebblestate.Plan{Sum: w.plan, Definition: []byte("{}")}))
 	w.commit(1, time.Second)
-	lost := errors.New("a slot has moved")
-	if err := passDuringBatches(lost); !errors.Is(err, lost) {
-		t.Fatalf("got %v, want the failure of the copy", err)
-	}
-	wantBases(2, 3)
+	must(passDuringBatches(errors.New("a slot has moved")))
 	close(slots.results) // further copies end at once
 	w.r.baseBegun = func() {}
+	must(w.r.pass(t.Context(), w.db))
+	wantBases(2, 3) // the next attempt is not due yet
+	w.r.now = func() time.Time { return w.now.Add(trimEvery) }
 	for range 2 {
 		must(w.r.pass(t.Context(), w.db))
 		wantBases(2, 3, 10)
@@ -122,7 +121,7 @@ func TestBatchesContinueWhileTheBaseOfAChangeIsCopied(t *testing.T) {
 		change()
 		w.commit(2, time.Second)
 		must(w.r.pass(t.Context(), w.db))
-		want = append(want, w.txid)
+		want = append(want[1:], w.txid) // each is a full copy, so the oldest makes room
 		wantBases(want...)
 	}
 }
