@@ -167,6 +167,7 @@ type comparison struct {
 	// refuse ends the wait for the lock, and with it the run.
 	refuse func(error)
 	fits   *pebblestate.Plan // the stored plan that was compared last
+	txid   batch.Txid        // the store's last txid at that time
 }
 
 func (c *comparison) passed() {
@@ -177,15 +178,16 @@ func (c *comparison) passed() {
 }
 
 // withCopy compares the pipeline with a follower's store, unless the stored plan is the one that was compared last.
-// A worker that waits for its master's migration compares after each write, because that alone makes it ready.
+// A worker that waits for its master's migration compares after each commit, because that alone makes it ready.
 func (c *comparison) withCopy(ctx context.Context, db *pebblestate.DB) error {
 	stored, _, err := db.Plan(ctx)
+	_, last := db.Ledger()
 	isCompared := c.fits != nil && c.fits.Sum == stored.Sum && bytes.Equal(c.fits.Definition, stored.Definition)
-	if err != nil || isCompared && !c.s.member.awaitsMigration(c.s.health.get()) {
+	mayBeMigrated := last != c.txid && c.s.member.awaitsMigration(c.s.health.get())
+	if err != nil || isCompared && !mayBeMigrated {
 		return err
 	}
 	c.s.takeStoredTypes(ctx, db)
-	_, last := db.Ledger()
 	var migrates bool
 	if err = checkSuperseded(ctx, c.s, db); err == nil {
 		migrates, err = examineTakeover(ctx, db, c.s.cfg.Plan)
@@ -199,6 +201,7 @@ func (c *comparison) withCopy(ctx context.Context, db *pebblestate.DB) error {
 	}
 	if last > 0 { // every pipeline fits a store without a commit
 		c.fits = &stored
+		c.txid = last
 	}
 	c.s.health.update(func(now *condition) { now.unmigrated = migrates })
 	c.passed()
