@@ -39,6 +39,7 @@ type changingShop struct {
 func newChangingShop(t *testing.T) *changingShop {
 	b := e2e.FakeBrokers(t)
 	b.Topic("t", 1)
+	b.Topic("out", 1)
 	s := &changingShop{Job: e2e.SQLJob(t, ""), brokers: b, amounts: map[int]int{}, lease: "60s"}
 	s.define()
 	s.order(20)
@@ -174,7 +175,7 @@ func TestWorkersWithoutRevisionsStopAtARollback(t *testing.T) {
 	s.awaitCounts(back2)
 }
 
-func TestAClusterGathersItsRowsIfTheNewOnesExceedItsMemory(t *testing.T) {
+func TestLargeNewRowsReachTheSlotsWithinAMemoryLimit(t *testing.T) {
 	t.Parallel()
 	const limit = "SET memory_limit = '64MiB';"
 	s := newChangingShop(t)
@@ -184,7 +185,7 @@ func TestAClusterGathersItsRowsIfTheNewOnesExceedItsMemory(t *testing.T) {
 	next := startWorker(s.Job, "next")
 	awaitOwners(next, "next")
 	s.awaitView(next, leastAmount)
-	s.Tells(next.Log.String(), gathersAll, "more than 16 MiB of memory")
+	s.Lacks(next.Log.String(), gathersAll)
 	got := next.Job.Succeeds("query", "--sql", "SELECT sum(length(text)) AS n FROM wide", "--format", "csv")
 	s.Tells(got, fmt.Sprintln(len(s.amounts)*400_000))
 }
@@ -194,7 +195,7 @@ const streamOfOrders = `CREATE TABLE events (customer text, amount bigint)
   WITH (connector = 'kafka', topics = 't', group = 'off', format = 'json');
 CREATE MATERIALIZED VIEW total AS SELECT count(*) AS n FROM events;`
 
-func TestAClusterGathersItsRowsForAFillFromInput(t *testing.T) {
+func TestAFillFromInputLeavesTheOtherRowsInTheSlots(t *testing.T) {
 	t.Parallel()
 	s := newChangingShop(t)
 	s.define(streamOfOrders)
@@ -203,7 +204,33 @@ func TestAClusterGathersItsRowsForAFillFromInput(t *testing.T) {
 	next := startWorker(s.Job, "next")
 	awaitOwners(next, "next")
 	s.awaitView(next, slices.Max[[]int])
-	s.Tells(next.Log.String(), gathersAll, "reads earlier input again")
+	s.Lacks(next.Log.String(), gathersAll, "savepoint", "distributed")
+}
+
+// newSink needs the rows of all slots, because the slots deliver it.
+const newSink = `CREATE TABLE out WITH (connector = 'kafka', topic = 'out', format = 'json', delivered_by = 'slots')
+  AS SELECT id, amount FROM orders;`
+
+func TestAnAutomaticChangeThatGathersAllRowsTakesNoSavepoint(t *testing.T) {
+	t.Parallel()
+	s := newChangingShop(t)
+	s.awaitCounts(startWorker(s.Job, "old"))
+	s.define(newSink, leastView)
+	next := startWorker(s.Job, "next")
+	awaitOwners(next, "next")
+	s.awaitView(next, leastAmount)
+	s.Tells(next.Log.String(), gathersAll, "changes a sink")
+	s.Lacks(next.Log.String(), "savepoint")
+
+	other := startWorker(s.Job, "other")
+	awaitOwners(other, "next", "other")
+	next.Terminate(0)
+	awaitOwners(other, "other")
+	s.awaitView(other, leastAmount)
+	s.Eventually(func() bool {
+		code, _ := other.Job.Verify()
+		return code == 0
+	})
 }
 
 func TestADryRunOnAClusterDoesNotAskTheSlots(t *testing.T) {
@@ -225,16 +252,20 @@ func TestADryRunOnAClusterDoesNotAskTheSlots(t *testing.T) {
 
 func TestTheOldVersionOfAClusterResumesIfANewViewFails(t *testing.T) {
 	t.Parallel()
-	const ofTable = "CREATE MATERIALIZED VIEW v AS SELECT id, 1 / (amount - 5) AS x FROM orders;"
+	const (
+		ofTable  = "CREATE MATERIALIZED VIEW v AS SELECT id, 1 / (amount - 5) AS x FROM orders;"
+		ofStream = "CREATE MATERIALIZED VIEW v AS SELECT sum(1 / (amount - 5)) AS x FROM events;"
+		declared = "SET migration.name = 'add'; SET migration.backfill = 'v';"
+	)
 	for name, c := range map[string]struct {
 		edit    string
 		gathers bool
 	}{
-		"automatic": {edit: ofTable},
-		"declared":  {edit: ofTable + "SET migration.name = 'add'; SET migration.backfill = 'v';"},
-		"from input": {
-			edit: "CREATE MATERIALIZED VIEW v AS SELECT sum(1 / (amount - 5)) AS x FROM events;", gathers: true,
-		},
+		"automatic":           {edit: streamOfOrders + ofTable},
+		"declared":            {edit: streamOfOrders + ofTable + declared},
+		"from input":          {edit: streamOfOrders + ofStream},
+		"gathered":            {edit: streamOfOrders + ofTable + newSink, gathers: true},
+		"gathered and copied": {edit: streamOfOrders + ofTable + newSink + declared, gathers: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -251,7 +282,7 @@ func checkResumesAfterFailedEdit(t *testing.T, edit string, gathers bool) {
 	s.awaitCounts(old1)
 	old1.Job.AwaitState("total", "20")
 
-	s.define(streamOfOrders, edit)
+	s.define(edit)
 	new1 := startWorker(s.Job, "new1")
 	new1.AwaitReady()
 	new2 := startWorker(s.Job, "new2")

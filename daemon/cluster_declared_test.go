@@ -89,8 +89,7 @@ func TestAStateIsAddedInGoWhileTheRowsStayInTheSlots(t *testing.T) {
 	var log e2e.LockedBuffer
 	start := func(added bool, options ...engine.PipelineOption) *engine.Handle {
 		k := kafka.New(b.Addrs...)
-		options = append(options, engine.PureFunctions, // otherwise the fill prefers the input
-			engine.WithLedger(engine.Ledger{In: k.Journal()}), engine.WithCluster(engine.Cluster{Slots: 3}))
+		options = append(options, engine.WithLedger(engine.Ledger{In: k.Journal()}), engine.WithCluster(engine.Cluster{Slots: 3}))
 		p := engine.New("words", options...)
 		words := engine.GroupBy(engine.From(p, "in", k.Topics("t"), codec.String()), e2e.Unchanged[string], "word")
 		counts := engine.Aggregate(words, "counts", agg.Count[string]("n"))
@@ -150,5 +149,32 @@ func TestAClusterChecksTheStoredValuesOfAStateThatReturns(t *testing.T) {
 
 	j.Rewrite(b, head+e2e.Lines(counts, meanOf("1.5"), "migration: {name: return, accept: true}"))
 	j.Tells(j.ExitsWith(3, "migrate", "--dry-run"), refusal)
-	j.HaltsWith(batch.CodePlanChanged).Says(refusal)
+	refused := startWorker(j, "refused")
+	refused.AwaitStop(batch.CodePlanChanged)
+	j.Tells(refused.Log.String(), refusal)
+	j.Lacks(refused.Log.String(), gathersAll) // that could not change the answer
+}
+
+func TestAStateReturnsThatWasRemovedBeforeTheMoveToACluster(t *testing.T) {
+	t.Parallel()
+	const (
+		counts = "  counts: {from: in, steps: [{group_by: value}, {aggregate: {n: count()}}]}"
+		other  = "  other: {from: in, steps: [{aggregate: {n: count()}}]}"
+	)
+	b := e2e.FakeBrokers(t)
+	b.Topic("t", 1)
+	head := strings.Replace(editedWords, "PLACE", "file://"+t.TempDir(), 1)
+	alone := strings.Replace(head, "cluster: {slots: 3}\n", "", 1)
+	j := e2e.NewJob(t, b, alone+e2e.Lines(counts, other))
+	for _, text := range []string{
+		alone + e2e.Lines(counts, other),
+		head + e2e.Lines(other),
+		head + e2e.Lines(counts, other, "migration: {name: return, accept: true}"),
+	} {
+		j.Rewrite(b, text)
+		b.Produce("t", "a")
+		j.Run(0)
+	}
+	j.Holds("counts", "a,2")
+	j.Holds("other", "3")
 }

@@ -37,9 +37,16 @@ CREATE TABLE unpaid WITH (connector = 'kafka', topic = 'unpaid', format = 'json'
 CREATE MATERIALIZED VIEW offered AS SELECT count(*) AS n FROM offers;
 `
 
-// The first of these reads stored windows, and the second sets a timer for each row.
+// The first of these reads stored windows, and the second sets a timer for each row. The others are filled from the input,
+// which leaves them with an open window and with rows that wait.
 const viewsWithTimers = `CREATE MATERIALIZED VIEW closed AS SELECT odd, sum(n) AS n FROM hours GROUP BY 1;
 CREATE MATERIALIZED VIEW open AS SELECT id FROM offers WHERE at > now() - seconds * interval '1 second';
+CREATE MATERIALIZED VIEW shifts AS
+  SELECT count(*) AS n FROM events, tumble(at, interval '3 hours') WHERE kind <> 'tick' GROUP BY window_start;
+CREATE MATERIALIZED VIEW overdue AS
+  SELECT count(*) AS n FROM (SELECT * FROM events WHERE kind = 'order') o
+  LEFT JOIN (SELECT * FROM events WHERE kind = 'payment') p ON p.id = o.id AND p.at BETWEEN o.at AND o.at + interval '50 minutes'
+  WHERE p.id IS NULL;
 `
 
 // refuseDecision keeps the ledger entry of a migration from reaching Kafka, until allow is called.
@@ -158,8 +165,11 @@ func TestWindowsTimersAndSinksSurviveTheChangesOfACluster(t *testing.T) {
 	define(viewsWithTimers)
 	added := takeOver("added")
 	added.Job.Holds("closed", "0,6", "1,6")
+	added.Job.Holds("overdue", "8")
 	round(added)
 	added.Job.Holds("closed", "0,9", "1,9")
+	added.Job.Holds("shifts", "24")
+	added.Job.AwaitState("overdue", "12")
 	added.Job.AwaitState("open", "1")
 
 	define("")

@@ -2,8 +2,9 @@ package cluster
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
@@ -22,18 +23,17 @@ import (
 // changeCall is the body of that call, and of its reply. No call of a batch begins with this byte.
 var changeCall = []byte{0xff}
 
-// changePageBytes is the size of a page of edits. A shorter page is the last.
-const changePageBytes = 512 << 10
-
 // Change is one attempt at a change of the pipeline. It implements migrate.Slots, and is for one goroutine.
 type Change struct {
 	master *Master
-	edits  [][]byte // by slot; immutable once Prepare has published them
 	run    remote.Run
+
+	serving sync.RWMutex // held for reading while a page is served, and for writing by Close
+	edits   *share.Edits // immutable once Prepare has published them; nil after Close
 }
 
 // BeginChange starts the master under an epoch that no batch will have, and waits for all slots. The master's store
-// must be seeded, and can then be read. The caller closes the master, also after an error.
+// must be seeded, and can then be read. The caller closes the change, and the master also after an error.
 func (m *Master) BeginChange(ctx context.Context, db *pebblestate.DB, epoch batch.Epoch) (*Change, error) {
 	// The new version could not be relied on to deliver what the previous one has left.
 	if err := deliver.CheckSettled(ctx, m.cfg.Plan, m.worker.log); err != nil {
@@ -42,7 +42,18 @@ func (m *Master) BeginChange(ctx context.Context, db *pebblestate.DB, epoch batc
 	if err := m.Start(ctx, epoch); err != nil {
 		return nil, err
 	}
-	return &Change{master: m, edits: make([][]byte, m.worker.slots)}, m.AwaitSlots(ctx, db)
+	if err := m.AwaitSlots(ctx, db); err != nil {
+		return nil, err
+	}
+	return &Change{master: m, edits: share.NewEdits(db, m.worker.slots)}, nil
+}
+
+// Close removes the temporary file with the new rows.
+func (c *Change) Close() {
+	c.serving.Lock()
+	defer c.serving.Unlock()
+	c.edits.Close()
+	c.edits = nil
 }
 
 // Attempt implements migrate.Slots.
@@ -50,13 +61,13 @@ func (c *Change) Attempt() batch.Attempt { return batch.Attempt{Epoch: c.master.
 
 // Write implements migrate.Slots.
 func (c *Change) Write(home int, name string, w state.Write) {
+	slots := c.master.worker.slots
 	if home >= 0 {
-		slot := home % len(c.edits)
-		c.edits[slot] = share.AppendEdit(c.edits[slot], name, w)
+		c.edits.Add(home%slots, name, w)
 		return
 	}
-	for slot := range c.edits {
-		c.edits[slot] = share.AppendEdit(c.edits[slot], name, w)
+	for slot := range slots {
+		c.edits.Add(slot, name, w)
 	}
 }
 
@@ -64,12 +75,12 @@ func (c *Change) Write(home int, name string, w state.Write) {
 // master tells the slots what the ledger has.
 func (c *Change) Prepare(ctx context.Context, txid batch.Txid, cleared []string) error {
 	m := c.master
-	for slot, writes := range c.edits {
-		c.edits[slot] = append(share.AppendCleared(nil, cleared), writes...)
+	if err := c.edits.Finish(cleared); err != nil {
+		return fmt.Errorf("writing the new rows to a temporary file: %w", err)
 	}
 	m.change.Store(c)
 	c.run = m.Begin(protocol.Ref{Txid: txid, Attempt: c.Attempt()})
-	replies, err := c.run.Call(ctx, protocol.Prepare, slices.Repeat([][]byte{changeCall}, len(c.edits)))
+	replies, err := c.run.Call(ctx, protocol.Prepare, slices.Repeat([][]byte{changeCall}, m.worker.slots))
 	if err != nil {
 		return err
 	}
@@ -90,12 +101,12 @@ func (c *Change) Prepare(ctx context.Context, txid batch.Txid, cleared []string)
 // Commit implements migrate.Slots.
 func (c *Change) Commit() { c.run.Commit() }
 
-// serveChange answers a request of tenure.fetchEdits.
+// serveChange answers a request of tenure.editsOf.
 func (m *Master) serveChange(request []byte) ([]byte, error) {
 	in := enc.NewReader(request)
 	epoch := batch.Epoch(in.Uvarint())
 	slot := in.Uvarint()
-	offset := in.Uvarint()
+	page := in.Uvarint()
 	if err := in.Done(); err != nil {
 		return nil, err
 	}
@@ -103,27 +114,21 @@ func (m *Master) serveChange(request []byte) ([]byte, error) {
 	if c == nil || c.Attempt().Epoch != epoch { // the request is for another master
 		return nil, errNotYet
 	}
-	if slot >= uint64(len(c.edits)) || offset > uint64(len(c.edits[slot])) {
-		return nil, errors.New("a slot has asked for rows that the change does not have")
+	c.serving.RLock()
+	defer c.serving.RUnlock()
+	if c.edits == nil {
+		return nil, errNotYet
 	}
-	rest := c.edits[slot][offset:]
-	return rest[:min(len(rest), changePageBytes)], nil
+	return c.edits.Page(slot, page)
 }
 
-// fetchEdits returns the slot's part of the change that the master of an epoch prepares.
-func (t *tenure) fetchEdits(ctx context.Context, master batch.Epoch) (edits []byte, _ error) {
-	for {
+// editsOf returns the source of the slot's part of the change that the master of an epoch prepares.
+func (t *tenure) editsOf(master batch.Epoch) share.FetchPage {
+	return func(ctx context.Context, page uint64) ([]byte, error) {
 		request := enc.AppendUvarint(nil, uint64(master))
 		request = enc.AppendUvarint(request, uint64(t.slot))
-		request = enc.AppendUvarint(request, uint64(len(edits)))
-		page, err := t.worker.askMaster(askChange)(ctx, request)
-		if err != nil {
-			return nil, err
-		}
-		edits = append(edits, page...)
-		if len(page) < changePageBytes {
-			return edits, nil
-		}
+		request = enc.AppendUvarint(request, page)
+		return t.worker.askMaster(askChange)(ctx, request)
 	}
 }
 
@@ -136,11 +141,7 @@ func (t *tenure) step(x protocol.Execute) remote.StepFunc {
 	c := t.share.Load().NewChange()
 	t.changes[x.Call.Run] = c
 	return func(ctx context.Context) (*spill.Blocks, []*spill.Blocks, error) {
-		edits, err := t.fetchEdits(ctx, x.Call.Run.Master)
-		if err != nil {
-			return nil, nil, err
-		}
-		return spill.BlocksOf(changeCall), nil, c.Build(ctx, x.Call.Ref.Txid, edits)
+		return spill.BlocksOf(changeCall), nil, c.Build(ctx, x.Call.Ref.Txid, t.editsOf(x.Call.Run.Master))
 	}
 }
 

@@ -288,13 +288,19 @@ func (t *tenure) perform(ctx context.Context) error {
 
 func (t *tenure) execute(ctx context.Context, x protocol.Execute) {
 	run, step := x.Call.Run, t.step(x)
+	isChange := t.changes[run] != nil
 	ctx, cancel := context.WithCancel(ctx)
 	t.cancels[run] = cancel
 	var reply *spill.Blocks
 	var frames []*spill.Blocks
 	var failure error
 	t.start(func() error {
-		done := t.worker.watchStep(t.named("a step of a batch"))
+		var done func()
+		if isChange { // it takes as long as its size requires, whatever the timeout of batches
+			done = t.worker.watchProgress(t.named("the change"), t.worker.fileAccesses.Load)
+		} else {
+			done = t.worker.watchStep(t.named("a step of a batch"))
+		}
 		if x.Call.Kind == protocol.Offer { // it may wait for sinks, and restarting the worker would not help
 			done()
 		}

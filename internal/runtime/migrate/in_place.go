@@ -29,7 +29,7 @@ const keptBases = 3
 // FitsInPlace reports whether the command migrate or a start can do without a savepoint and a copy of the store. That is
 // so if all decisions are automatic, and the store is whole and needs no conversion.
 func FitsInPlace(ctx context.Context, p *plan.Plan, db *pebblestate.DB, o Options) (bool, error) {
-	if !p.InSQL || o.Decides() || p.Cluster != nil || db.Placement().Seeded {
+	if !p.InSQL || o.Decides() || db.Placement().Seeded {
 		return false, nil
 	}
 	if declared, err := definition.Pending(ctx, db, p); declared || err != nil {

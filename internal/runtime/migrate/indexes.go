@@ -23,7 +23,7 @@ func indexes() []state.Schema {
 const maxIndexWrites = 2 << 20
 
 // updateIndex brings an index in line with the states. If few of its rows change, it returns those writes, so that the
-// rows of other states cost nothing. Otherwise it fills the whole index.
+// rows of other states cost nothing. Otherwise it fills the whole index. The slots of a cluster take any number of writes.
 func (f *switchRows) updateIndex(index state.Schema) (writes []state.Write, _ error) {
 	stored, err := f.was.Schemas()
 	if err != nil {
@@ -61,6 +61,9 @@ func (f *switchRows) updateIndex(index state.Schema) (writes []state.Write, _ er
 	}
 	if index.Name == compute.TimersState {
 		entering = f.withMovedTimers(entering)
+	}
+	if f.slots != nil && f.isInSlots(index.Name) && definition.Holds(stored)(index.Name) {
+		return nil, f.updateInSlots(index.Name, concat(leaving...), entering)
 	}
 	err = eachRow(concat(leaving...), add(state.Delete))
 	if err == nil {

@@ -5,7 +5,7 @@
 //
 // [Reload] does that to the store of a running pipeline, and [InPlace] to that of a stopped one. [Stage] creates a
 // savepoint and does it to a copy, which [Install] makes the data directory. That also works for a store of an earlier
-// format and for the gathered rows of a cluster. The command migrate and a start use it for a user's decisions.
+// format. The command migrate and a start use it for a user's decisions.
 package migrate
 
 import (

@@ -12,7 +12,6 @@ import (
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/decide"
-	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/fill"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -22,28 +21,11 @@ import (
 // one, and its reads go to the slots. The slots then prepare the new rows like the write sets of a batch, and the
 // migration's ledger entry commits them.
 
-// The master holds the new rows of such a migration in memory, and each slot decodes its part. One worker may do both for
-// all slots.
-const (
-	// maxSlotBytes bounds that memory, and so does a fraction of the memory limit.
-	maxSlotBytes       = 256 << 20
-	slotBytesOfLimit   = 4
-	slotCopiesPerWrite = 3  // the master's, a slot's, and the spare capacity of their buffers
-	slotBytesPerWrite  = 80 // a decoded state.Write, with the same allowance
-)
+// ErrNeedsAllRows is wrapped by the refusal of a migration that needs a whole store. It has changed nothing.
+var ErrNeedsAllRows = errors.New("the change needs the rows of all slots on one worker")
 
-// slotBytesLimit returns how much memory the new rows may take.
-func slotBytesLimit(b exec.Budget) int64 {
-	if b.Limit == 0 {
-		return maxSlotBytes
-	}
-	return min(b.Limit/slotBytesOfLimit, maxSlotBytes)
-}
-
-// needsAllRows returns the refusal of a migration that needs a whole store. It has changed nothing.
 func needsAllRows(reason string) error {
-	cause := errors.New("the change needs the rows of all slots on one worker: " + reason)
-	return batch.NewError(batch.Permanent, batch.CodePlanChanged, "migrate", cause, "")
+	return batch.NewError(batch.Permanent, batch.CodePlanChanged, "migrate", fmt.Errorf("%w: %s", ErrNeedsAllRows, reason), "")
 }
 
 // Slots are the slots of a cluster, as its master sees them during one attempt at a migration.
@@ -70,10 +52,11 @@ func (d Run) OnSlots(ctx context.Context, slots Slots) (Result, error) {
 	if reason := whyNotOnSlots(m.Plan, r); reason != "" {
 		return result, needsAllRows(reason)
 	}
-	e.slots = &slotEdits{
-		Slots: slots, count: m.db.Placement().Slots, limit: slotBytesLimit(m.memory()),
-		homes: compute.Homes(m.Plan, plan.DefaultShards), is: &r.Change.Is,
+	homes := compute.Homes(m.Plan, plan.DefaultShards)
+	if err := checkNoneOnMaster(ctx, m.db, homes, r); err != nil {
+		return result, err
 	}
+	e.slots = &slotEdits{Slots: slots, homes: homes, is: &r.Change.Is, written: map[string]bool{}}
 	result, err = m.applyInPlace(ctx, result, r, e, m.apply)
 	return result, decide.Misfit(d.Plan, err)
 }
@@ -85,8 +68,6 @@ func whyNotOnSlots(p *plan.Plan, r *resolution) string {
 	isReplaced := func(s *plan.Source) bool { return !r.Keeps(s.ID) }
 	changesSink := len(r.Resends) > 0 || slices.ContainsFunc(r.Steps, isOfSink)
 	switch {
-	case r.Fill.NeedsInput():
-		return "it reads earlier input again"
 	case len(r.Renames()) > 0: // the slots' journals know states by their names
 		return "it renames stored rows"
 	case len(r.Change.Was.Split) > 0: // the master and the slots each have a part of those states
@@ -103,27 +84,43 @@ func whyNotOnSlots(p *plan.Plan, r *resolution) string {
 	return ""
 }
 
+// checkNoneOnMaster refuses a change after which the slots would run a state whose rows the master has. A distribution
+// leaves there the rows of the states that the pipeline has lost by then, and such a state can return.
+func checkNoneOnMaster(ctx context.Context, db *pebblestate.DB, homes map[string]func([]byte) int, r *resolution) error {
+	snap, err := db.Snapshot()
+	if err != nil {
+		return err
+	}
+	defer snap.Close() //nolint:errcheck // it only reads
+	for _, name := range slices.Sorted(maps.Keys(homes)) {
+		if pebblestate.InSlots(snap, name) || r.Fills(name) {
+			continue
+		}
+		last, err := snap.LastKey(ctx, name)
+		if err != nil {
+			return err
+		}
+		if last != nil {
+			return needsAllRows("a removed state returns, whose rows were never distributed")
+		}
+	}
+	return nil
+}
+
 // slotEdits passes the rows of a migration to the slots.
 type slotEdits struct {
 	Slots
-	count int                             // the number of slots
 	homes map[string]func(key []byte) int // for the new plan
 	is    *plan.Definition
-	bytes int64 // the memory that the writes take
-	limit int64
+	// written has the states of all writes so far.
+	written map[string]bool
 }
 
 // write passes on a write to a state that the slots hold.
 func (s *slotEdits) write(name string, w state.Write) error {
 	home := s.homes[name]
-	size := slotBytesPerWrite + slotCopiesPerWrite*(len(name)+len(w.Key)+len(w.Value))
-	if home == nil {
-		size *= s.count
-	}
-	s.bytes += int64(size)
+	s.written[name] = true
 	switch {
-	case s.bytes > s.limit:
-		return needsAllRows(fmt.Sprintf("its new rows would take more than %d MiB of memory", s.limit>>20))
 	case home != nil:
 		s.Write(home(w.Key), name, w)
 	case w.Op == state.Delete: // of a timer, after the last operator with timers has been removed
@@ -158,10 +155,7 @@ func (f *switchRows) switchWithSlots(db *pebblestate.DB, m pebblestate.Migration
 		return err
 	}
 	// An index that gets its first rows, such as that of the timers, is placed by the write that decides the change.
-	written := slices.DeleteFunc(slices.Sorted(maps.Keys(m.Writes)), func(name string) bool { return !f.isInSlots(name) })
-	if err := f.moveWrites(m.Writes); err != nil {
-		return err
-	}
+	written := slices.Sorted(maps.Keys(f.slots.written))
 	if err := f.slots.Prepare(f.ctx, m.Entry.Txid, slices.Concat(m.Drop, filled)); err != nil {
 		return err
 	}
@@ -191,18 +185,13 @@ func (f *switchRows) moveFilledRows() (names []string, _ error) {
 	return names, nil
 }
 
-// moveWrites passes the writes that belong in the slots to them, and removes those from byState.
-func (f *switchRows) moveWrites(byState map[string][]state.Write) error {
-	for _, name := range slices.Sorted(maps.Keys(byState)) {
-		if !f.isInSlots(name) {
-			continue
-		}
-		for _, w := range byState[name] {
-			if err := f.slots.write(name, w); err != nil {
-				return err
-			}
-		}
-		delete(byState, name)
+// updateInSlots deletes some rows of an index that the slots hold, and then sets others.
+func (f *switchRows) updateInSlots(index string, leaving, entering rows) error {
+	write := func(op state.Op) putRow {
+		return func(key, val []byte) error { return f.slots.write(index, state.Write{Op: op, Key: key, Value: val}) }
 	}
-	return nil
+	if err := eachRow(leaving, write(state.Delete)); err != nil {
+		return err
+	}
+	return eachRow(entering, write(state.Set))
 }

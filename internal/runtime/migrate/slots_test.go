@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"testing"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
+	"github.com/tridentd/tridentd/internal/runtime/fill"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -30,23 +32,24 @@ func TestAChangeGathersTheRowsOfSplitStates(t *testing.T) {
 	}
 }
 
-// recordingSlots notes the states of the writes that it gets.
+// recordingSlots counts the writes that it gets, by state.
 type recordingSlots struct {
 	Slots
-	written []string
+	writes  map[string]int
+	cleared []string
 }
 
-func (s *recordingSlots) Write(_ int, name string, _ state.Write) {
-	s.written = append(s.written, name)
+func (s *recordingSlots) Write(_ int, name string, _ state.Write) { s.writes[name]++ }
+func (*recordingSlots) Commit()                                   {}
+
+func (s *recordingSlots) Prepare(_ context.Context, _ batch.Txid, cleared []string) error {
+	s.cleared = cleared
+	return nil
 }
 
-func (*recordingSlots) Prepare(context.Context, batch.Txid, []string) error { return nil }
-func (*recordingSlots) Commit()                                             {}
-
-func firstShard([]byte) int { return 0 }
-
-// If the master placed them later, a failure in between would leave timers in the slots that no reader asks them for.
-func TestTheFirstTimersArePlacedByTheWriteThatDecidesAChange(t *testing.T) {
+// The new timers must be placed by the write that decides the change. Otherwise a failure right after it would leave them
+// in the slots, where no reader looks. However many they are, the timers of other states must stay as they are.
+func TestAChangeSendsAndPlacesOnlyItsOwnTimers(t *testing.T) {
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -54,42 +57,43 @@ func TestTheFirstTimersArePlacedByTheWriteThatDecidesAChange(t *testing.T) {
 		}
 	}
 	ctx := t.Context()
-	db, err := pebblestate.Open(ctx, pebblestate.Options{Dir: t.TempDir(), Pipeline: "p", CreateIfMissing: true, MinFreeBytes: -1})
-	must(err)
-	defer db.Close()
-	first := pebblestate.Commit{Entry: txstate.Entry{Txid: 1}, Schemas: []state.Schema{compute.TimersSchema()}}
-	must(db.Commit(ctx, []pebblestate.Commit{first}))
-	must(db.Place(ctx, pebblestate.Placement{Generation: 1, Slots: 2, Seeded: true}))
-
-	slots := new(recordingSlots)
-	homes := map[string]func([]byte) int{compute.TimersState: firstShard}
-	f, err := newSwitchRows(ctx, db, &Edits{slots: &slotEdits{Slots: slots, homes: homes, limit: maxSlotBytes}})
-	must(err)
-	defer f.close()
-	timer := state.Write{Op: state.Set, Key: compute.TimerKey("v", 1, []byte("k")), Value: []byte{}}
-	m := pebblestate.Migration{
-		Entry: txstate.Entry{Txid: 2}, Plan: pebblestate.Plan{Sum: 1, Definition: []byte("{}")},
-		Writes: map[string][]state.Write{compute.TimersState: {timer}},
+	view := state.Schema{Name: "v", Kind: "opaque"}
+	newStore := func(schemas ...state.Schema) *pebblestate.DB {
+		db, err := pebblestate.Open(ctx, pebblestate.Options{Dir: t.TempDir(), Pipeline: "p", CreateIfMissing: true, MinFreeBytes: -1})
+		must(err)
+		t.Cleanup(func() { _ = db.Close() })
+		must(db.Commit(ctx, []pebblestate.Commit{{Entry: txstate.Entry{Txid: 1}, Schemas: schemas}}))
+		return db
 	}
-	must(f.switchWithSlots(db, m, nil))
-
-	want := []string{compute.TimersState}
-	if placed := db.Placement().States; !slices.Equal(slots.written, want) || !slices.Equal(placed, want) {
-		t.Errorf("the slots have got rows of %q, and the placement has %q; want %q in both", slots.written, placed, want)
-	}
-}
-
-func TestTheLimitOnNewRowsCoversTheMemoryOfSmallOnes(t *testing.T) {
-	const limit, slots, decodedWrite = 1 << 20, 10, 56
-	for name, copies := range map[string]int{"homed": 1, "everywhere": slots} {
-		got := new(recordingSlots)
-		edits := slotEdits{Slots: got, count: slots, limit: limit, homes: map[string]func([]byte) int{"homed": firstShard}}
-		var err error
-		for err == nil {
-			err = edits.write(name, state.Write{Op: state.Delete, Key: []byte{1}})
+	for _, timers := range []int{1, 2 * maxIndexWrites >> 10} {
+		db := newStore(compute.TimersSchema())
+		must(db.Place(ctx, pebblestate.Placement{Generation: 1, Slots: 2, Seeded: true}))
+		staged := newStore(view, compute.TimersSchema())
+		filled := newTimedRows(staged, view.Name)
+		for i := range timers {
+			must(filled.add(ctx, fmt.Appendf(nil, "%01024d", i), nil, 1))
 		}
-		if used := len(got.written) * copies * decodedWrite; used == 0 || used > limit || batch.CodeOf(err) != batch.CodePlanChanged {
-			t.Errorf("%s: the slots would decode %d bytes before the error %v", name, used, err)
+		must(filled.commit(ctx))
+
+		slots := &recordingSlots{writes: map[string]int{}}
+		firstShard := func([]byte) int { return 0 }
+		homes := map[string]func([]byte) int{view.Name: firstShard, compute.TimersState: firstShard}
+		edits := Edits{
+			Filled: []state.Schema{view}, Staged: []fill.StagedState{{Store: staged, Name: view.Name, Schema: view}},
+			slots: &slotEdits{Slots: slots, homes: homes, written: map[string]bool{}},
+		}
+		f, err := newSwitchRows(ctx, db, &edits)
+		must(err)
+		m := pebblestate.Migration{Entry: txstate.Entry{Txid: 2}, Plan: pebblestate.Plan{Sum: 1, Definition: []byte("{}")}}
+		must(f.complete(&m))
+		must(f.switchWithSlots(db, m, edits.Staged))
+		f.close()
+
+		if got := slots.writes[compute.TimersState]; got != timers || !slices.Equal(slots.cleared, []string{view.Name}) {
+			t.Errorf("the slots get %d of %d timers, and clear %q", got, timers, slots.cleared)
+		}
+		if placed := db.Placement().States; !slices.Equal(placed, []string{compute.TimersState, view.Name}) {
+			t.Errorf("with %d timers, the placement has %q", timers, placed)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package run
 
 import (
 	"context"
+	"errors"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/runtime/cluster"
@@ -50,11 +51,10 @@ func (t *term) withRows(ctx context.Context, db *pebblestate.DB, adapt func(migr
 	return adapt(nil)
 }
 
-// mayPassWhenWhole reports whether a change may have been refused only because the rows are in the slots. The decision
-// about a change assumes the worst of those rows, and the store refuses the reads that slots cannot answer.
+// mayPassWhenWhole reports whether a change may have been refused only because the rows are in the slots. The code is
+// that with which the store refuses the reads that slots cannot answer.
 func mayPassWhenWhole(err error) bool {
-	code := batch.CodeOf(err)
-	return err != nil && (code == batch.CodePlanChanged || code == batch.CodeConfiguration)
+	return errors.Is(err, migrate.ErrNeedsAllRows) || batch.CodeOf(err) == batch.CodeConfiguration
 }
 
 // withSlots claims an epoch, and calls adapt while a master of that epoch drives the slots.
@@ -79,5 +79,6 @@ func (t *term) withSlots(
 	if err != nil {
 		return err
 	}
+	defer change.Close()
 	return adapt(change)
 }

@@ -244,13 +244,13 @@ func (r *restore) assemble(w *write) (p prepared, _ error) {
 
 func (r *restore) newSpace() *spill.Space {
 	if r.files == nil {
-		r.files = r.newFiles(r.db)
+		r.files = r.newFiles(r.db, assemblyBytes)
 	}
 	return r.files.NewSpace()
 }
 
 // newFiles returns a pool for assemblies, with temporary files in the directory of db.
-func (c *Config) newFiles(db *pebblestate.DB) *spill.Pool {
+func (c *Config) newFiles(db *pebblestate.DB, budget int64) *spill.Pool {
 	create := func() (spill.File, error) {
 		file, err := db.NewSpillFile()
 		if err != nil {
@@ -261,7 +261,7 @@ func (c *Config) newFiles(db *pebblestate.DB) *spill.Pool {
 		}
 		return file, nil
 	}
-	return spill.NewPool(spill.Limits{Budget: assemblyBytes}, 1, create)
+	return spill.NewPool(spill.Limits{Budget: budget}, 1, create)
 }
 
 // dropPartial drops the parts of a batch whose writer was interrupted, if there are any.

@@ -181,9 +181,11 @@ type chunk struct {
 }
 
 func newSeedPass(at pebblestate.Point, slots int, file *pebblestate.SpillFile) *seedPass {
-	chunkBytes := min(max(seedMemory/slots, minChunkBytes), pageBytes)
-	return &seedPass{at: at, file: file, chunkBytes: chunkBytes, slots: make([]slotRows, slots)}
+	return &seedPass{at: at, file: file, chunkBytes: chunkBytesOf(slots), slots: make([]slotRows, slots)}
 }
+
+// chunkBytesOf returns how much the master collects for each slot before it writes that to a file.
+func chunkBytesOf(slots int) int { return min(max(seedMemory/slots, minChunkBytes), pageBytes) }
 
 // add sorts the rows of the next page by slot.
 func (s *seedPass) add(p page, home func(key []byte) int) error {
