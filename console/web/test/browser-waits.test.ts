@@ -40,7 +40,7 @@ describe("the explanations of missing and slow results, in Chromium", () => {
 
   afterEach(() => assert.deepEqual(problems.splice(0), []));
 
-  const waiting = () => cells("Waiting results", "Views and sinks", "What waits", "Waits for", "Next result due");
+  const waiting = () => cells("Waiting results", "Results of", "What waits", "Waits for", "Next due");
 
   test("the overview names the partition, and what waits for it", async () => {
     await shows("One partition holds the watermark back");

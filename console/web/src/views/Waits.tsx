@@ -23,10 +23,10 @@ export function Waits({ status }: { status: Status }) {
         rows={data.waits}
         pageSize={8}
         columns={[
-          { name: "Views and sinks", kind: "text", cell: (w) => <Lines first={namesOf(w)} second={w.step} /> },
+          { name: "Results of", kind: "text", cell: (w) => <Lines first={namesOf(w)} second={w.step} /> },
           { name: "What waits", cell: itemsOf },
           { name: "Waits for", kind: "text", cell: (w) => <Awaited wait={w} /> },
-          { name: "Next result due", kind: "number", cell: (w) => <Due wait={w} /> },
+          { name: "Next due", kind: "number", cell: (w) => <Due wait={w} /> },
           { name: "Watermark", kind: "number", cell: watermarkOf },
         ]}
       />
