@@ -198,4 +198,7 @@ type Tolerated struct {
 const (
 	ResultInserted byte = iota
 	ResultRetracted
+	// ResultClosed follows the insert of a row whose window has closed, for FillOperator.Forgets. In place of the result,
+	// it has the batch time at which the window closed, in nanoseconds as a varint.
+	ResultClosed
 )

@@ -241,13 +241,18 @@ func (p *Plan) explainGrowth(x *Explanation) {
 	}
 }
 
+// AfterClosing says how long the rows of a window in event time are kept.
+func AfterClosing(retention time.Duration) string {
+	return Duration(retention) + " of batch time after the window has closed"
+}
+
 func keptText(s *state.Schema, says string) string {
 	switch {
 	case says != "":
 	case s.Window != nil && s.Window.ByBatch:
 		says = Duration(time.Duration(s.Window.Retention)) + " after the window has closed"
 	case s.Window != nil:
-		says = Duration(time.Duration(s.Window.Retention)) + " of batch time after the window has closed"
+		says = AfterClosing(time.Duration(s.Window.Retention))
 	default:
 		says = "indefinitely"
 	}

@@ -26,6 +26,8 @@ type FillOperator struct {
 	Results StoredResults
 	// ClosesWindows says that a row becomes a result only when the watermark closes its window.
 	ClosesWindows bool
+	// Forgets says that it drops the rows of closed windows after their retention, so a fill must say when they closed.
+	Forgets bool
 	// NumbersRows says that the identities of its results depend on the order of its input.
 	NumbersRows bool
 	// Views lists, for some of Rows, the views that keep all results of that operator, with all columns that this one

@@ -152,9 +152,11 @@ func (a *Aggregate) Mergeable() bool {
 }
 
 // Retracts reports whether an aggregate keeps what it needs to take rows back. With a TTL, count_distinct needs the
-// same, so that the values of a group expire with it. So does a function that sorts.
+// same, so that the values of a group expire with it. It also does in sessions, whose values must be united when
+// they merge. So does a function that sorts.
 func (d *Deriver) Retracts(a *Aggregate) bool {
-	return d.Retracted(a) || a.State != nil && a.State.TTL != nil && a.CountsDistinct() ||
+	keepsValues := a.State != nil && a.State.TTL != nil || a.Windows.Keyed()
+	return d.Retracted(a) || keepsValues && a.CountsDistinct() ||
 		slices.ContainsFunc(a.Values, func(v Value) bool { return v.Call().Sorts })
 }
 

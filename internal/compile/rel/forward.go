@@ -72,7 +72,7 @@ type Events struct {
 
 func (e *Events) derive(d *Deriver) Properties {
 	p := d.results(&e.Exchange)
-	p.Bounded = !d.Retracted(e)
+	p.Bounded = !d.Retracted(e) || e.Forgets > 0
 	return p
 }
 

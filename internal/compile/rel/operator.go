@@ -34,6 +34,9 @@ type Exchange struct {
 	KeepsCopy bool `json:",omitempty"`
 	// KeyTitles, unless it is nil, has the names that a query in SQL gives the columns of Key. Only messages use them.
 	KeyTitles []string `json:"-"`
+	// Forgets is set for a View or an Events whose input is the updates of windows. It drops the rows of a window that
+	// much batch time after the window has closed. An Events emits nothing for them.
+	Forgets time.Duration `json:",omitempty"`
 }
 
 // Input is one path into an operator.

@@ -187,6 +187,7 @@ type Retractor struct {
 	Slot      int         // the index of its exchange
 	Producers []*Operator // sorted by name
 	OfEvents  bool        // the operator is a rel.Events
+	Forgets   bool        // the operator has rel.Exchange.Forgets
 }
 
 // Cut returns the stages of a valid plan.
@@ -284,7 +285,7 @@ func (c *cutter) operator(op rel.Operator, index int, f *rel.Flow) *Operator {
 	}
 	if x.Retracted && (x.KeepsCopy || x.NeedsCopy != "") {
 		_, events := op.(*rel.Events)
-		x.Retractor = &Retractor{Name: CopyName(op), Producers: x.Producers, OfEvents: events}
+		x.Retractor = &Retractor{Name: CopyName(op), Producers: x.Producers, OfEvents: events, Forgets: x.Forgets > 0}
 		for _, p := range x.Producers {
 			p.Followers = append(p.Followers, x.Retractor)
 		}

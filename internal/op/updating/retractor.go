@@ -18,6 +18,8 @@ import (
 // Its key is the identity. An empty delta says that the identity has changed. Any other is a row that it now has
 // (AppendKeyed), or says that it is final (AppendFinal).
 type Retractor struct {
+	expiry Expiry
+
 	before, after  []keyedRow
 	rows, val, out []byte
 }
@@ -32,7 +34,7 @@ const (
 )
 
 // AppendFinal appends a delta of a Retractor that says that an identity is not expected to change again, because its
-// window has closed. Its rows are forgotten at the given batch time, without being retracted.
+// window has closed. Unless it has an Expiry, its rows are forgotten at the given batch time, without being retracted.
 func AppendFinal(dst []byte, forgetAt int64) []byte {
 	return enc.AppendVarint(append(dst, finalDelta), forgetAt)
 }
@@ -130,9 +132,13 @@ func (o *Retractor) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ [
 			changed = true
 		}
 	}
+	nextFinal, next := splitFinal(next)
 	if resends && !changed {
 		o.rows = append(o.rows, next...)
 		changed = true
+	}
+	if nextFinal != plan.NoWake {
+		forgetAt = nextFinal
 	}
 	if len(deltas) > 0 {
 		forgetAt = final
@@ -158,8 +164,10 @@ func (o *Retractor) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ [
 		rows = o.rows
 	}
 	switch {
-	case err != nil || len(rows) == 0 || forgetAt != plan.NoWake && forgetAt <= c.Now:
+	case err != nil || len(rows) == 0:
 		return nil, false, err
+	case forgetAt != plan.NoWake && o.dropTime(forgetAt) <= c.Now:
+		return nil, false, o.expire(c, rows)
 	case forgetAt != plan.NoWake:
 		o.val = append(AppendFinal(o.val[:0], forgetAt), rows...)
 		return o.val, true, nil
@@ -176,12 +184,12 @@ func (o *Retractor) postpone(forgetAt int64, received []byte) []byte {
 }
 
 // Wake implements plan.Operator.
-func (*Retractor) Wake(val []byte) int64 {
+func (o *Retractor) Wake(val []byte) int64 {
 	if _, _, resends := splitResend(val); resends {
 		return plan.WakeAtOnce
 	}
 	forgetAt, _ := splitFinal(val)
-	return opstate.WakeAt(forgetAt)
+	return opstate.WakeAt(o.dropTime(forgetAt))
 }
 
 // replace emits the changes from one list of rows to another. It skips the rows with which both lists start or end, and
@@ -244,7 +252,10 @@ func (o *Retractor) emit(c *plan.KeyContext, rows []keyedRow, weight int64) erro
 }
 
 // DescribeRetention implements plan.RetentionDescriber.
-func (*Retractor) DescribeRetention() (waiting, output string) {
+func (o *Retractor) DescribeRetention() (waiting, output string) {
+	if o.expiry.Retention > 0 {
+		return plan.AfterClosing(o.expiry.Retention), ""
+	}
 	return "as long as the upstream row", ""
 }
 
@@ -273,7 +284,7 @@ func (f *forwarder) Begin(tc *plan.TaskContext) error {
 func (f *forwarder) Row(_, b []byte) (err error) {
 	r := enc.NewReader(b)
 	key, change := r.Bytes(), r.Rest()
-	insert, failed := r.Varint() > 0, bytes.Equal(key, failureKey)
+	insert, failed := r.Varint() >= 0, bytes.Equal(key, failureKey)
 	if !insert && !failed {
 		f.retractions++
 	}

@@ -28,6 +28,9 @@ import (
 type Operator struct {
 	// Versions keeps the rows of append-only streams like all others, for RowAt.
 	Versions bool
+	// Forgets drops a row without an identity once it has been emitted, and emits no retraction for it. That is how the
+	// rows of expired windows leave: see updating.Release.
+	Forgets bool
 	// These only describe how the state grows.
 	Windows    bool // some rows are those of windows, which are not retracted when their retention ends
 	AppendOnly bool // some rows have no identity
@@ -98,6 +101,11 @@ func (o *Operator) Key(c *plan.KeyContext, _, old []byte, _ [][]byte) (_ []byte,
 		o.out = plan.Change{Row: o.before, Weight: -1}.Append(o.out[:0])
 		err = c.Emit(o.out)
 	}
+	if o.Forgets && len(o.appended) > 0 {
+		o.appended = o.appended[:0]
+		o.val = o.identified.Save(enc.AppendBytes(o.val[:0], nil))
+		_, exists = o.current()
+	}
 	return o.val, exists, err
 }
 
@@ -115,7 +123,10 @@ func (o *Operator) open(x *index.Index, val []byte) error {
 }
 
 // DescribeRetention implements plan.RetentionDescriber.
-func (*Operator) DescribeRetention() (waiting, output string) {
+func (o *Operator) DescribeRetention() (waiting, output string) {
+	if o.Forgets {
+		return "the rows of open windows, and of closed ones until their retention ends", ""
+	}
 	return "all rows, until they are retracted", ""
 }
 
@@ -135,7 +146,7 @@ func (o *Operator) current() (row []byte, exists bool) {
 
 // Grows implements plan.Growing. Without windows or append-only rows, the state grows only as its producers do.
 func (o *Operator) Grows(keyed bool) string {
-	if o.Windows {
+	if o.Windows && !o.Forgets {
 		return "grows with the number of windows, because it keeps the rows of closed ones"
 	}
 	return plan.GrowsWithKeys(keyed && o.AppendOnly)

@@ -28,9 +28,12 @@ import (
 func (s *stage) changed(key []byte) ([]byte, error) { return s.notify(key, nil) }
 
 // final notifies the producer's retractors that the row with the given key can no longer change, so they can forget it.
-func (s *stage) final(key []byte) error {
+func (s *stage) final(key []byte) error { return s.finalAt(key, s.t.tc.Batch.Time.UnixNano()) }
+
+// finalAt is final with the time for updating.AppendFinal.
+func (s *stage) finalAt(key []byte, at int64) error {
 	var buf [16]byte
-	_, err := s.notify(key, updating.AppendFinal(buf[:0], s.t.tc.Batch.Time.UnixNano()))
+	_, err := s.notify(key, updating.AppendFinal(buf[:0], at))
 	return err
 }
 

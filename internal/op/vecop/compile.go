@@ -98,6 +98,9 @@ func (c compiler) exchanges(g *stages.Graph) []*plan.Exchange {
 		states := stored.Of(x)
 		if x.Retractor != nil {
 			all = append(all, updating.NewRetractor(plan.RoleInputs.Of(x.Name), states.Retractor, x.ChangeSlot(), retractionsFirst(x)))
+			if x.Forgets > 0 {
+				updating.WithExpiry(all[len(all)-1], stored.Expiry(x))
+			}
 			if x.KeepsFailures() {
 				updating.WithFailures(all[len(all)-1], x.Failures.Slot)
 			}
@@ -183,7 +186,7 @@ func (c compiler) exchangesOf(x *stages.Operator, states stored.States) []*plan.
 	case *rel.Events:
 		c.events(e, x, rows)
 	case *rel.View:
-		view.Install(e, stored.ViewRows(x), rows)
+		view.Install(e, stored.ViewRows(x), rows, x.Forgets)
 	case *rel.StateLookup:
 		if op.AsOf() {
 			if x.Retracted {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/compile/rel"
@@ -248,8 +249,11 @@ func (s *changedResults) Begin(tc *plan.TaskContext) error {
 
 // Row implements plan.StageTask.
 func (s *changedResults) Row(key, row []byte) error {
-	if row[0] == plan.ResultRetracted {
+	switch row[0] {
+	case plan.ResultRetracted:
 		return s.retractions.Row(key, row[1:])
+	case plan.ResultClosed:
+		return s.inserts.(*aggregateStage).finalAt(key, enc.NewReader(row[1:]).Varint())
 	}
 	return s.inserts.Row(key, row[1:])
 }

@@ -22,6 +22,7 @@ func (v FillPlanner) describe(x *stages.Operator) plan.FillOperator {
 	inflows := x.Inflows()
 	o := plan.FillOperator{Name: x.Owner(), FromRows: x.FromRows(inflows), Results: x.StoredResults()}
 	o.ClosesWindows = x.ClosesWindows()
+	o.Forgets = x.Forgets > 0
 	_, o.NumbersRows = x.Node.(rel.Shuffler)
 	for _, in := range inflows {
 		producer := in.From.After

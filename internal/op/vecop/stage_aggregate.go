@@ -9,7 +9,6 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/op/keyedwindow"
-	"github.com/tridentd/tridentd/internal/op/updating"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/window"
@@ -21,10 +20,13 @@ type aggregateStage struct {
 	of    *rel.Aggregate
 	fixed *state.Window // nil without tumbling or sliding windows
 	key   []byte        // of a row of keyed windows, with its boundaries
+	// expires says that the readers of the results have rel.Exchange.Forgets. That is true of all or of none.
+	expires bool
 }
 
 func (c compiler) newAggregateStage(x *stages.Operator, a *rel.Aggregate) *aggregateStage {
-	return &aggregateStage{stage: c.newStage(x), of: a, fixed: a.Windows.Fixed()}
+	expires := len(x.Followers) > 0 && x.Followers[0].Forgets
+	return &aggregateStage{stage: c.newStage(x), of: a, fixed: a.Windows.Fixed(), expires: expires}
 }
 
 // Row implements plan.StageTask.
@@ -62,9 +64,10 @@ func (s *aggregateStage) Row(key, cells []byte) error {
 	return s.add(key, recordRef{}, identity)
 }
 
-// withholds reports whether a row is the final result of an incomplete window. It leaves a malformed row to decode.
+// withholds reports whether a row is the result of an incomplete window, and would stay as its final one. It leaves a
+// malformed row to decode.
 func (s *aggregateStage) withholds(key, cells []byte) bool {
-	if s.of.Emit != plan.EmitCloses {
+	if s.of.Emit != plan.EmitCloses && !s.expires {
 		return false
 	}
 	if s.fixed == nil {
@@ -79,12 +82,10 @@ func (s *aggregateStage) withholds(key, cells []byte) bool {
 // when a source is added, so they remember its rows for as long as the aggregate does.
 func (s *aggregateStage) closed(key []byte) error {
 	forgetAt := s.t.tc.Batch.Time.UnixNano()
-	if s.fixed != nil && !s.fixed.ByBatch {
+	if s.fixed != nil && !s.fixed.ByBatch && !s.expires { // an updating.Expiry adds the retention itself
 		forgetAt += min(s.fixed.Retention, math.MaxInt64-max(forgetAt, 0))
 	}
-	var buf [16]byte
-	_, err := s.notify(key, updating.AppendFinal(buf[:0], forgetAt))
-	return err
+	return s.finalAt(key, forgetAt)
 }
 
 func (s *aggregateStage) decode(key, cells []byte) (err error) {

@@ -20,6 +20,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
@@ -37,20 +38,21 @@ func CopiesSchema(rows state.Schema) state.Schema {
 }
 
 // Install makes e the exchange of a view. Its key is that of rows, and the row of a change has the other columns. shown
-// is the schema that readers see, which lacks the scales.
-func Install(e *plan.Exchange, rows, shown state.Schema) {
+// is the schema that readers see, which lacks the scales. retention is rel.Exchange.Forgets, which it only reports.
+func Install(e *plan.Exchange, rows, shown state.Schema, retention time.Duration) {
 	e.Kind = &plan.Process{
 		State: &plan.State{Schema: CopiesSchema(rows)}, Output: &plan.State{Schema: shown},
 		Changes: plan.Consolidated, IndexOnly: len(rows.Values) > 0,
-		NewOperator: func() plan.Operator { return &operator{rows: rows} },
+		NewOperator: func() plan.Operator { return &operator{rows: rows, retention: retention} },
 	}
 }
 
 type operator struct {
 	opstate.NoTimers
-	rows    state.Schema
-	indexes []*indexFeed
-	buf     []byte
+	rows      state.Schema
+	retention time.Duration
+	indexes   []*indexFeed
+	buf       []byte
 }
 
 // Key implements plan.Operator.
@@ -175,13 +177,17 @@ func (o *operator) KeyOfOutput(key []byte) []byte {
 }
 
 // DescribeRetention implements plan.RetentionDescriber.
-func (*operator) DescribeRetention() (waiting, output string) {
-	return "as long as a row occurs more than once", "the rows of the query"
+func (o *operator) DescribeRetention() (waiting, output string) {
+	output = "the rows of the query"
+	if o.retention > 0 {
+		output = plan.AfterClosing(o.retention)
+	}
+	return "as long as a row occurs more than once", output
 }
 
 // Grows implements plan.Growing.
-func (*operator) Grows(keyed bool) string {
-	if !keyed {
+func (o *operator) Grows(keyed bool) string {
+	if !keyed || o.retention > 0 {
 		return ""
 	}
 	return "grows with the rows of the query"

@@ -20,6 +20,8 @@ type Request struct {
 	Filled []string
 	// HasRows reports whether a state that is not filled has all its rows after the migration.
 	HasRows func(state string) bool
+	// Recent names the operators that lose nothing if they get only the windows that their producers have retained.
+	Recent []string
 
 	// Corrected names the tables whose way is Corrected, if no other state needs a replay.
 	Corrected []string
@@ -189,6 +191,9 @@ func (c *chooser) canUseRows(o *operator) bool {
 		if view, replaced := c.views[name]; replaced {
 			return !slices.Contains(o.Views[name], view)
 		}
+		if from.Results == plan.RetainedWindows && c.keeps(name) && slices.Contains(c.Recent, o.Name) {
+			return false
+		}
 		inSameStep := from.way == FromRows && from.level == o.level && len(o.Past)+len(o.Sources) == 0
 		return !inSameStep && !c.hasAllResults(from)
 	}
@@ -260,6 +265,9 @@ func (c *chooser) stepOf(operators []*operator) Step {
 			from := c.operators[name]
 			if from.ClosesWindows && c.views[name] == "" && !slices.Contains(operators, from) {
 				s.Closed = append(s.Closed, name)
+			}
+			if o.Forgets {
+				s.Expiring = append(s.Expiring, name)
 			}
 		}
 	}

@@ -64,6 +64,8 @@ type Step struct {
 	Views map[string]string
 	// Closed names the states of which the step reads only the closed windows.
 	Closed []string
+	// Expiring names the states of which it reads all windows, and the times at which they have closed.
+	Expiring []string
 	// Closing names those of States whose own windows the step has to close.
 	Closing []string
 }
@@ -85,5 +87,7 @@ func (p *Plan) LacksInput() bool { return slices.ContainsFunc(p.Losses, Effect.I
 
 // FollowsBatches reports whether the steps can be repeated for the rows that running batches change.
 func (p *Plan) FollowsBatches() bool {
-	return !slices.ContainsFunc(p.Steps, func(s Step) bool { return s.Way == FromBoth || len(s.Closed)+len(s.Closing) > 0 })
+	return !slices.ContainsFunc(p.Steps, func(s Step) bool {
+		return s.Way == FromBoth || len(s.Closed)+len(s.Expiring)+len(s.Closing) > 0
+	})
 }

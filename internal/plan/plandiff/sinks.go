@@ -85,6 +85,9 @@ func (r *resolver) compareSinks() {
 		case changed && s.State == "":
 			d.Aspect = "its query has changed, and it appends its rows"
 			d.Means = "those that it has written will stay, and the new query will apply only to later input"
+		case changed && (s.Forgets || was.Forgets):
+			d.Aspect = "its query has changed, and its destination has windows that the pipeline may have forgotten"
+			d.Means = "the next batch will write the windows that the pipeline has, and all other rows there will stay"
 		case changed && was.State == "", !deletable:
 			d.Aspect = "the rows that it has written cannot be deleted, because they were appended, or had another key or other columns"
 			d.Means = "they will stay, and the next batch will write all rows; to avoid that, give the sink a new name and a new destination"
@@ -171,6 +174,7 @@ func (r *resolver) written(s *plan.QuerySink) (columns []state.Column, deletable
 	case was.Destination != s.Destination:
 		return nil, true
 	case was.State == "" || was.Upserts != s.Upserts:
+	case (s.Forgets || was.Forgets) && was.Query != s.Query:
 	case s.Upserts: // a delete needs only the key
 		columns, deletable = was.Columns, slices.EqualFunc(stored.Key, is.Key, sameOrWider) || was.Query == s.Query && coversKey(stored.Key, is.Key)
 	case slices.EqualFunc(was.Columns, s.Columns, sameOrWider):
@@ -226,7 +230,9 @@ func (r *resolver) resend() {
 			continue
 		}
 		resend := Resend{QuerySink: s}
-		resend.Written, _ = r.written(&s)
+		if !s.Forgets || !s.Upserts { // otherwise a row that the fill lacks may only have expired
+			resend.Written, _ = r.written(&s)
+		}
 		if was := r.was.State(s.State); s.Upserts && resend.Written != nil && was != nil {
 			former, key := was.Schema.Key, r.is.State(s.State).Schema.Key
 			isTable := len(r.is.SinkForms[s.Name].Key) > 0

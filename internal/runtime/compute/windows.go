@@ -139,13 +139,14 @@ func OpenWindowsIn(ctx context.Context, p *plan.Plan, snap *pebblestate.Snapshot
 	return all, nil
 }
 
-// ClosedWindow returns the encoded start of the window that a row of _windows describes, or nil if it is open.
-func ClosedWindow(key, val []byte) (start []byte, _ error) {
+// WindowOf returns the encoded start of the window that a row of _windows describes, and the batch time at which it has
+// closed. That is zero if it is open.
+func WindowOf(key, val []byte) (start []byte, closedAt time.Time, _ error) {
 	_, encoded, closed, err := decodeWindow(key, val)
-	if err != nil || closed == 0 {
-		return nil, err
+	if closed != 0 {
+		closedAt = time.UnixMilli(closed)
 	}
-	return []byte(encoded), nil
+	return []byte(encoded), closedAt, err
 }
 
 // decodeWindow reads a row of windowsState: whose window it is, its encoded start, and when it closed.

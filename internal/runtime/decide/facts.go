@@ -69,11 +69,11 @@ func (f *Facts) waitingIn(s state.Schema, h plan.Holder) (count int64, waits boo
 		if err != nil {
 			return 0, false, err
 		}
-		closed, err := compute.ClosedWindow(row.Key, row.Value)
+		_, closedAt, err := compute.WindowOf(row.Key, row.Value)
 		if err != nil {
 			return 0, false, err
 		}
-		if closed == nil {
+		if closedAt.IsZero() {
 			count++
 		}
 	}

@@ -52,6 +52,11 @@ func (c *Change) request(r *plandiff.Resolution, d plandiff.Decisions) fillplan.
 	if c.Plan.RowFiller != nil {
 		q.Operators = c.Plan.RowFiller.Operators()
 	}
+	for _, o := range q.Operators {
+		if c.needsOnlyRetained(is, o) {
+			q.Recent = append(q.Recent, o.Name)
+		}
+	}
 	for _, e := range c.Plan.Exchanges {
 		if lookup, ok := e.Kind.(*plan.Lookup); ok && lookup.Call == nil {
 			q.LookedUp = append(q.LookedUp, is.Roles.Owner(lookup.State))
@@ -71,6 +76,17 @@ func (c *Change) request(r *plandiff.Resolution, d plandiff.Decisions) fillplan.
 	q.Unread = c.unreadSources(r)
 	q.WholeWindows = c.wholeWindows(is, r)
 	return q
+}
+
+// needsOnlyRetained reports whether an operator belongs to fillplan.Request.Recent. A view that has kept all its windows
+// so far does not, because it may have their only copy. The destination of a sink keeps them in any case.
+func (c *Change) needsOnlyRetained(is *plan.Definition, o plan.FillOperator) bool {
+	if !o.Forgets {
+		return false
+	}
+	copied := c.Was.Companion(o.Name, plan.RoleInputs)
+	hasForgotten := copied != nil && copied.Settings != nil // only an updating.Expiry gives a copy settings
+	return hasForgotten || is.Roles.Is(o.Name, plan.RoleSink) || !Holds(c.Stored)(o.Name)
 }
 
 // hasRows returns fillplan.Request.HasRows.

@@ -97,7 +97,8 @@ func (c *Change) noteStoredInput(is *plan.Definition) {
 		isGone := func(producer string) bool {
 			results := operators[producer].Results
 			isInView := slices.ContainsFunc(x.Views[producer], func(view string) bool { return c.reads(s.Query, view) })
-			return !isInView && results != plan.AllResults && (results != plan.RetainedWindows || !slices.Contains(whole, producer))
+			hasWindows := results == plan.RetainedWindows && (slices.Contains(whole, producer) || c.needsOnlyRetained(is, x))
+			return !isInView && results != plan.AllResults && !hasWindows
 		}
 		needsPast := x.FromRows == plan.NeverFromRows || len(x.Past)+len(x.Sources) > 0
 		is.Successors[i].FollowsFromRows = !needsPast && !slices.ContainsFunc(x.Rows, isGone)

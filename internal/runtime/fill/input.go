@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"sort"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/spill"
@@ -22,13 +24,21 @@ type Input struct {
 	State string
 	// Convert, if set, converts each stored row to the form that the step expects.
 	Convert func(row []byte) ([]byte, error)
-	// Windows, unless it is nil, has the encoded starts of the only windows to read. It allows only one round.
-	Windows [][]byte
+	// Windows, unless it is nil, has the only windows to read. It allows only one round.
+	Windows []Window
+	// NotesClosed adds a plan.ResultClosed for each row of those Windows that have closed.
+	NotesClosed bool
 
 	// retracts makes the first round retract the rows.
 	retracts bool
 	// results, if set, makes the step read the results of this exchange instead of the rows of State.
 	results *plan.Exchange
+}
+
+// Window is a tumbling or sliding window of a state.
+type Window struct {
+	Start    []byte    // encoded
+	ClosedAt time.Time // in batch time; zero while it is open
 }
 
 // enumerates reports whether an operator computes the input's rows from its state, any number for each key.
@@ -242,8 +252,8 @@ func readAll(ctx context.Context, snap *pebblestate.Snapshot, name string, take 
 
 // readWindows passes the rows of Input.Windows to take as inserts.
 func readWindows(ctx context.Context, snap *pebblestate.Snapshot, in *Input, take takeChange) error {
-	for _, start := range in.Windows {
-		for row, err := range snap.Scan(ctx, in.State, start, enc.PrefixEnd(start)) {
+	for _, w := range in.Windows {
+		for row, err := range snap.Scan(ctx, in.State, w.Start, enc.PrefixEnd(w.Start)) {
 			if err == nil {
 				err = take(row.Key, nil, row.Value)
 			}
@@ -253,6 +263,12 @@ func readWindows(ctx context.Context, snap *pebblestate.Snapshot, in *Input, tak
 		}
 	}
 	return nil
+}
+
+// closedAt returns when the window of a key has closed, or zero. The Windows must be sorted, and have that of the key.
+func (in *Input) closedAt(key []byte) time.Time {
+	after := sort.Search(len(in.Windows), func(i int) bool { return bytes.Compare(in.Windows[i].Start, key) > 0 })
+	return in.Windows[after-1].ClosedAt
 }
 
 // eachChanged visits each key of an input that has been written between the two snapshots.

@@ -2,6 +2,7 @@ package fill
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"maps"
 	"slices"
@@ -150,6 +151,9 @@ func (o *Operators) adder(in *Input, mayCut func() error) takeChange {
 		}
 		if is != nil {
 			o.feeder.add(source, key, inserted, is)
+		}
+		if in.NotesClosed && !in.closedAt(key).IsZero() {
+			o.feeder.add(source, key, []byte{plan.ResultClosed}, binary.AppendVarint(nil, in.closedAt(key).UnixNano()))
 		}
 		return mayCut()
 	}

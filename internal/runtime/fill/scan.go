@@ -22,7 +22,7 @@ import (
 const (
 	// maxParts limits the parts of one input.
 	maxParts = 32
-	// partMark begins a record that names a part. It differs from plan.ResultInserted and plan.ResultRetracted.
+	// partMark begins a record that names a part. It differs from plan.ResultInserted and its relatives.
 	partMark = 0xff
 	// chunkBytes is how much a stage reads before it passes the rows on.
 	chunkBytes = 24 << 10

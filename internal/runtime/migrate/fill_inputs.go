@@ -65,8 +65,8 @@ func (f *filling) gather(ctx context.Context, e *plan.Exchange) (fill.Input, err
 	return fill.Input{Store: db, State: names[0]}, nil
 }
 
-// closedWindows returns fill.Input.Windows for the windows of a state that have closed.
-func (f *filling) closedWindows(ctx context.Context, name string) ([][]byte, error) {
+// windowsOf lists the windows of a state. The result is not nil.
+func (f *filling) windowsOf(ctx context.Context, name string) ([]fill.Window, error) {
 	index := fill.Input{Store: f.env.Host, State: f.edits.oldName(name)}
 	if f.edits.fills(name) {
 		index = f.inputOf(name)
@@ -76,21 +76,19 @@ func (f *filling) closedWindows(ctx context.Context, name string) ([][]byte, err
 		return nil, err
 	}
 	defer snap.Close() //nolint:errcheck // it only reads
-	starts := [][]byte{}
+	windows := []fill.Window{}
 	prefix := value.AppendKeyString(nil, index.State)
 	for row, err := range snap.Scan(ctx, compute.WindowsSchema().Name, prefix, enc.PrefixEnd(prefix)) {
 		if err != nil {
 			return nil, err
 		}
-		start, err := compute.ClosedWindow(row.Key, row.Value)
+		start, closedAt, err := compute.WindowOf(row.Key, row.Value)
 		if err != nil {
 			return nil, err
 		}
-		if start != nil {
-			starts = append(starts, start)
-		}
+		windows = append(windows, fill.Window{Start: start, ClosedAt: closedAt})
 	}
-	return starts, nil
+	return windows, nil
 }
 
 // closingWatermarks returns, for each of some states, the watermark by which the last batch would have closed its windows.

@@ -66,10 +66,14 @@ func (f *filling) operatorsOf(ctx context.Context, s fillplan.Step, d *plan.Plan
 	if err != nil {
 		return nil, err
 	}
-	for _, name := range s.Closed {
+	for _, name := range slices.Concat(s.Closed, s.Expiring) {
 		in := inputs[name]
-		if in.Windows, err = f.closedWindows(ctx, name); err != nil {
+		if in.Windows, err = f.windowsOf(ctx, name); err != nil {
 			return nil, err
+		}
+		in.NotesClosed = slices.Contains(s.Expiring, name)
+		if !in.NotesClosed {
+			in.Windows = slices.DeleteFunc(in.Windows, func(w fill.Window) bool { return w.ClosedAt.IsZero() })
 		}
 		inputs[name] = in
 	}

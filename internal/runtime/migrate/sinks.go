@@ -21,7 +21,12 @@ func resends(r *plandiff.Resolution) map[string]Resend {
 	all := map[string]Resend{}
 	for _, s := range r.Resends {
 		convert := rowConverter(s.Written, s.Columns)
-		merge := func(was, is []byte) ([]byte, error) { return updating.ResendConverted(was, is, convert) }
+		merge := func(was, is []byte) ([]byte, error) {
+			if s.Forgets && is == nil && updating.IsFinal(was) { // it may only have expired, so it is not deleted
+				is = was
+			}
+			return updating.ResendConverted(was, is, convert)
+		}
 		if s.Upserts {
 			merge = func(was, is []byte) ([]byte, error) { return upsert.Resend(was, is, convert) }
 		}
