@@ -139,6 +139,8 @@ type Node struct {
 	Duplicates bool `json:",omitempty"`
 	// Final is set in the View of a query whose operators must all work in event time.
 	Final bool `json:",omitempty"`
+	// Updates is set in the View of a query that is like a Final one, except that its last aggregate ShowsOpen.
+	Updates bool `json:",omitempty"`
 	// KeepsOrder is set in the root of a stored plan. It says that the store has the states for the view's ORDER BY, if
 	// there is one. Release d8447103 and earlier ones had none.
 	KeepsOrder bool `json:",omitempty"`
@@ -156,6 +158,10 @@ type Node struct {
 	// Mentions has the offsets of the names in FROM that lead to an input of a query, through views and WITH queries. The
 	// outermost comes first. It affects only messages.
 	Mentions []int `json:"-"`
+	// Written is the construct for which an operator other than a Join exists. It may be nil, and affects only messages.
+	Written *Construct `json:"-"`
+	// Within has the subqueries around an input of a query, the innermost first. It affects only messages.
+	Within []*Construct `json:"-"`
 	// Early says that the planner has moved an Unnest before the join whose key it supplies. Only later rules read it.
 	Early bool `json:"-"`
 	// BelowList says that an input is joined, and that the query has a subquery over a list above that join. It is
@@ -197,6 +203,8 @@ type Settings struct {
 	Closes *time.Duration `json:",omitempty"`
 	// Reach is plan.State.Reach for an Aggregate that has Closes.
 	Reach time.Duration `json:",omitempty"`
+	// ShowsOpen makes an Aggregate with Windows emit each change of a window, instead of its result when it closes.
+	ShowsOpen bool `json:",omitempty"`
 	// ByTimer says that a Track cannot order its rows by compared values.
 	ByTimer bool `json:",omitempty"`
 	// Required is the number of leading conditions of a Track without which a filter above it drops the row.

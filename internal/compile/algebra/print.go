@@ -97,6 +97,9 @@ func (p *printer) text(n *Node) string {
 	case Join, Lookup:
 		return p.join(n)
 	case Aggregate:
+		if n.ShowsOpen {
+			return p.aggregate(n) + ", with updates while it is open"
+		}
 		return p.aggregate(n)
 	case Union:
 		return "union " + into + " of (" + strings.Join(each(n.Columns, p.columns), "), (") + ")"

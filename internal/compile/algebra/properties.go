@@ -161,7 +161,7 @@ func (n *Node) AppendOnly() bool {
 		return n.Layer.appendOnly()
 	case n.Op == View, n.Finds != "":
 		return n.In[0].AppendOnly()
-	case n.Op == Track, n.ReadsClock():
+	case n.Op == Track, n.ShowsOpen, n.ReadsClock():
 		return false
 	case n.Op == Single, (n.Op == Rank || n.Op == Over) && n.Closes == nil, n.Op == Session,
 		n.Op == Join && n.Between == nil && n.Kind != Inner && n.Kind != Semi,

@@ -208,6 +208,7 @@ func (p *partitions) build(n *algebra.Node, later []algebra.ID) *algebra.Node {
 	unique, tied := n.Unique(slices.Concat(p.keys, algebra.Sorted(p.sorted))...), !n.Unique(peers...)
 	passes := 0 // of the operator over the rows in their exact order
 	for _, f := range p.frames {
+		p.written = f.written
 		f.frame = f.simplified(unique, len(p.order) > 0)
 		switch {
 		case f.exclude != excludeNothing:
@@ -229,6 +230,7 @@ func (p *partitions) build(n *algebra.Node, later []algebra.ID) *algebra.Node {
 	for _, r := range slices.Backward(p.ranks) {
 		n = &algebra.Node{Op: algebra.Rank, In: []*algebra.Node{n}, Keys: p.keys, Order: p.sorted, Into: []algebra.Column{r.into}}
 		n.Ranking = r.Ranking
+		n.Written = r.written
 		if r.Ranking == algebra.RowNumber {
 			n.Order, n.Ties = p.exact, p.ties
 			if tied {
@@ -242,6 +244,7 @@ func (p *partitions) build(n *algebra.Node, later []algebra.ID) *algebra.Node {
 		place := p.ids.New("place", types.Int.Type)
 		n = &algebra.Node{Op: algebra.Rank, In: []*algebra.Node{n}, Keys: peers, Ties: p.ties, Into: []algebra.Column{place}}
 		n.Ranking = algebra.RowNumber
+		n.Written = p.frames[0].written
 		p.exact = append(slices.Clip(p.exact), algebra.Sort{Column: place.ID})
 		p.ties = nil
 	}
@@ -294,6 +297,7 @@ func (f frame) simplified(unique, ordered bool) frame {
 // that start at or after it in the opposite order. Others need joins.
 func (p *partitions) add(f *framed) {
 	over := &algebra.Node{Op: algebra.Over, In: []*algebra.Node{p.node}, Keys: p.keys, Calls: f.list, Into: f.into}
+	over.Written = f.written
 	reach := f.frame
 	order := p.sorted
 	exact := p.exact
@@ -391,6 +395,7 @@ func (p *partitions) withPeers(over *algebra.Node, order []algebra.Sort) {
 	last := &algebra.Node{
 		Op: algebra.Rank, In: []*algebra.Node{running}, Keys: renamed.All(peers), Order: []algebra.Sort{{Column: number.Column, Descending: true}},
 		Into: []algebra.Column{p.ids.New("place", types.Int.Type)}, Settings: algebra.Settings{Ranking: algebra.RowNumber, Limit: 1},
+		Written: over.Written,
 	}
 	p.node = algebra.NewJoin(algebra.Inner, p.node, last, algebra.Matching(p.node, peers, last, last.Keys)...)
 }
@@ -403,6 +408,7 @@ const maxSpread = 1000
 func (p *partitions) spreadRows(f *framed) {
 	position := p.position(f.mode).X
 	groups, renamed := p.onCopy(&algebra.Node{Op: algebra.Aggregate, Keys: p.keys, Calls: f.list, Into: f.into}, position.Column)
+	groups.Written = f.written
 	var distances []*expr
 	for d := range f.width() {
 		if distance := f.start.distance() + d; distance != 0 || f.exclude == excludeNothing {
@@ -427,6 +433,7 @@ func (p *partitions) joinFrames(f *framed) {
 	compared := p.excludedBy(f.exclude)
 	total, renamed := p.onCopy(&algebra.Node{Op: algebra.Aggregate, Calls: f.list, Into: f.into, Settings: algebra.Settings{Total: true}},
 		reads(append(compared, p.position(f.mode).Value)...)...)
+	total.Written = f.written
 	rows := total.In[0]
 	inFrame := algebra.Matching(p.node, p.keys, rows, renamed.All(p.keys))
 	if f.mode == byRange && !f.start.hasOffset() && !f.end.hasOffset() { // the rows that tie

@@ -24,7 +24,10 @@ type source struct {
 }
 
 func (k *block) from() source {
-	all := source{node: single()}
+	if len(k.stmt.FromClause) == 0 {
+		return source{node: constantRows("SELECT without FROM", k.locate(k.stmt))}
+	}
+	var all source
 	for i, n := range k.stmt.FromClause {
 		next := k.fromItem(n, all.names)
 		all.names = k.both(all.names, next.names)
@@ -385,7 +388,7 @@ func (k *block) function(f *ast.RangeFunction, before names) source {
 	default:
 		r.columns = []column{{Value: s.value(n), name: name, at: at}}
 	}
-	r.node, r.unknown = s.steps.over(single()), r.columns == nil
+	r.node, r.unknown = s.steps.over(constantRows("the function in FROM", at)), r.columns == nil
 	if len(r.columns) > 0 && r.columns[0].name == name && f.Alias != nil {
 		r.columns[0].name = f.Alias.Aliasname
 	}

@@ -19,12 +19,13 @@ import (
 // grouping collects the keys and the aggregate functions of a query, and then builds its aggregate.
 type grouping struct {
 	*binder
-	input   *algebra.Node
-	rows    *scope // binds expressions over the input
-	keys    []*groupKey
-	written []writtenKey
-	calls   calls
-	owners  []*sqlfunc.Aggregate // see algebra.Call.Owner
+	input     *algebra.Node
+	rows      *scope // binds expressions over the input
+	keys      []*groupKey
+	written   []writtenKey
+	calls     calls
+	construct *algebra.Construct
+	owners    []*sqlfunc.Aggregate // see algebra.Call.Owner
 	// listOrder is for the aggregates that list their rows.
 	listOrder []sqlfunc.SortKey
 
@@ -98,6 +99,7 @@ func (k *block) groupBy(input *algebra.Node, from names, targets []*target) *gro
 			sets = sets[:1]
 		}
 	}
+	g.construct = k.writtenGrouping(len(sets))
 	if len(sets) > 1 {
 		g.set = k.ids.New(algebra.GroupingSetName, types.Int.Type)
 		g.twins = g.findTwins(targets)
@@ -464,6 +466,7 @@ func pick(index *expr, first int, values []sqlfunc.Value) sqlfunc.Value {
 // groups returns the aggregate for one set of all keys.
 func (g *grouping) groups() *algebra.Node {
 	n := &algebra.Node{Op: algebra.Aggregate, In: []*algebra.Node{g.input}, Calls: g.calls.list, Into: g.calls.into}
+	n.Written = g.construct
 	for _, k := range g.keys {
 		n.Keys = algebra.Distinct(append(n.Keys, k.column.ID)...)
 	}
@@ -520,6 +523,7 @@ func (g *grouping) withTotals(groups *algebra.Node, sets []int64) *algebra.Node 
 	for _, set := range sets {
 		total, renamed := g.copyTree(&algebra.Node{
 			Op: algebra.Aggregate, In: []*algebra.Node{g.share(g.input)}, Calls: g.calls.list, Into: g.calls.into, Settings: algebra.Settings{Total: true},
+			Written: g.construct,
 		})
 		var values []*expr
 		for _, c := range union.Into {

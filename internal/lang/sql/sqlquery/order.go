@@ -125,6 +125,7 @@ func (k *block) limit(r relation, order []sortKey) relation {
 			count = -offset // no limit
 		}
 		r.node = k.top(r, nil, order, ranking, offset+count)
+		r.node.Written = k.writtenLimit()
 		if offset > 0 {
 			r.node = algebra.Where(r.node, sqlfunc.Compare(">", r.node.Into[0].Ref(), algebra.Int(offset)))
 		}

@@ -97,8 +97,9 @@ func (k *block) selection() relation {
 	}
 	if distinctOn != nil && !k.failed() {
 		r.node = k.top(r, distinctOn, order, algebra.RowNumber, 1)
+		r.node.Written = construct(algebra.DistinctOn, "DISTINCT ON", k.offset(k.stmt.DistinctClause[0]))
 	} else if len(k.stmt.DistinctClause) > 0 && distinctOn == nil {
-		r = k.distinct(r, order)
+		r = k.distinct(r, order, construct(algebra.SelectDistinct, "SELECT DISTINCT", k.locate(k.stmt)))
 	}
 	return k.limit(r, order)
 }
@@ -287,7 +288,7 @@ func (k *block) position(n *ast.Node, results []column, unknown bool, clause str
 }
 
 // distinct removes equal rows. It updates the values of the order, which must be among the results.
-func (k *block) distinct(r relation, order []sortKey) relation {
+func (k *block) distinct(r relation, order []sortKey, written *algebra.Construct) relation {
 	var positions []int
 	for i, c := range r.columns {
 		r.columns[i].Value = k.Ordered(k.typed(c.Value, c.at), c.at)
@@ -303,7 +304,7 @@ func (k *block) distinct(r relation, order []sortKey) relation {
 	if k.failed() {
 		return r
 	}
-	g := &grouping{binder: k.binder, input: r.node}
+	g := &grouping{binder: k.binder, input: r.node, construct: written}
 	for i, c := range r.columns {
 		r.columns[i].Value = g.key(c.Value, c.name).result
 	}

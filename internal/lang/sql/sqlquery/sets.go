@@ -30,7 +30,7 @@ func (k *block) valuesList() relation {
 		}
 		indices = append(indices, algebra.Int(int64(row)))
 	}
-	r := relation{node: s.steps.over(single())}
+	r := relation{node: s.steps.over(constantRows("VALUES", k.offset(first[0])))}
 	if len(indices) > 1 {
 		r.node, r.order = constants(r.node, indices, index), byPosition(index)
 	}
@@ -57,13 +57,14 @@ func (k *block) setOperation() relation {
 		return unknownRelation()
 	}
 	r, isLeft := k.union(op, sides)
+	written := construct(algebra.SetOperation, op, k.locate(k.stmt.Rarg))
 	switch {
 	case k.failed(), op == "UNION" && k.stmt.All:
 		return r
 	case op == "UNION":
-		return k.distinct(r, nil)
+		return k.distinct(r, nil, written)
 	}
-	g := &grouping{binder: k.binder, input: r.node}
+	g := &grouping{binder: k.binder, input: r.node, construct: written}
 	for i, c := range r.columns {
 		r.columns[i].Value = g.key(k.Ordered(c.Value, c.at), c.name).result
 	}

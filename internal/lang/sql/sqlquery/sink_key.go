@@ -89,6 +89,7 @@ func (b *binder) numberedBy(r relation, partition ...sqlfunc.Value) (_ relation,
 	r.node = &algebra.Node{
 		Op: algebra.Rank, In: []*algebra.Node{in}, Keys: keys, Ties: b.tiesOf(in, keys, nil, written),
 		Into: []algebra.Column{into}, Settings: algebra.Settings{Ranking: algebra.RowNumber},
+		Written: construct(algebra.KeyOfSink, "its key", b.at),
 	}
 	return r, sqlfunc.Column(into.ID, into.Name, sqlfunc.Int8, false).X
 }

@@ -44,6 +44,9 @@ func isQuantified(link *ast.SubLink) bool {
 
 func (s *scope) subquery(link *ast.SubLink) relation {
 	r := s.query(link.Subselect.GetSelectStmt(), s, s.with)
+	if !s.ids.Once && !s.failed() {
+		addWithin(r.node, writtenSubquery(link))
+	}
 	if s.groups != nil && !s.failed() {
 		s.groups.check(slices.Concat(r.node.Free(), reads(r.values()...)))
 	}
@@ -72,7 +75,7 @@ func (s *scope) soleValue(r relation, link *ast.SubLink) sqlfunc.Value {
 		s.attach(algebra.Left, r.node)
 		return withNulls(r.columns[0].Value, true)
 	}
-	g := &grouping{binder: s.binder, input: r.node}
+	g := &grouping{binder: s.binder, input: r.node, construct: writtenSubquery(link)}
 	several := sqlfunc.Compare(">", g.call(algebra.Call{Fn: aggfunc.Count.Name}, types.Int), algebra.Int(1))
 	v = finish(sqlfunc.Any(v), g.call)
 	v.X = sqlfunc.If(several, sqlfunc.Fail(pgerror.CardinalityViolation,
@@ -102,7 +105,7 @@ func (s *scope) arraySubquery(link *ast.SubLink) sqlfunc.Value {
 	if err != nil {
 		return s.Errorf(pgerror.CodeOf(err), at, "", "%v", err)
 	}
-	g := &grouping{binder: s.binder, input: r.node}
+	g := &grouping{binder: s.binder, input: r.node, construct: writtenSubquery(link)}
 	v := finish(list, g.call)
 	total := g.groups()
 	total.Total = true

@@ -31,17 +31,21 @@ type ordering struct {
 	order     []sortKey
 	ranks     []rank
 	frames    []*framed
+	// written is the call that is being bound, and later that of the frame that is being built.
+	written *algebra.Construct
 }
 
 type rank struct {
 	algebra.Ranking
-	into algebra.Column
+	into    algebra.Column
+	written *algebra.Construct
 }
 
 // framed is the calls over one frame.
 type framed struct {
 	frame
 	calls
+	written *algebra.Construct // the first of the calls
 }
 
 // session is a call of session_start.
@@ -64,6 +68,7 @@ func (w *windows) call(call *ast.FuncCall) sqlfunc.Value {
 	name, at := sqlexpr.FuncName(call), int(call.Location)
 	def := w.definition(call.Over, len(w.stmt.WindowClause))
 	o := w.ordering(def)
+	o.written = writtenWindowCall(call)
 	f := w.frame(def, o.order)
 	arity, known := windowFunctions[name]
 	switch {
@@ -168,7 +173,7 @@ func (o *ordering) rank(r algebra.Ranking) sqlfunc.Value {
 	i := slices.IndexFunc(o.ranks, func(known rank) bool { return known.Ranking == r })
 	if i < 0 {
 		i = len(o.ranks)
-		o.ranks = append(o.ranks, rank{r, o.ids.New(string(r), types.Int.Type)})
+		o.ranks = append(o.ranks, rank{r, o.ids.New(string(r), types.Int.Type), o.written})
 	}
 	return sqlfunc.Column(o.ranks[i].into.ID, string(r), sqlfunc.Int8, false)
 }
@@ -178,7 +183,7 @@ func (o *ordering) over(f frame, call algebra.Call, t types.Type) *expr {
 	i := slices.IndexFunc(o.frames, func(known *framed) bool { return known.equal(f) })
 	if i < 0 {
 		i = len(o.frames)
-		o.frames = append(o.frames, &framed{frame: f})
+		o.frames = append(o.frames, &framed{frame: f, written: o.written})
 	}
 	call.At = o.callAt
 	return o.frames[i].add(o.ids, call, t)
@@ -347,6 +352,7 @@ func (w *windows) session(call *ast.FuncCall, def *ast.WindowDef, o *ordering) s
 	if i < 0 {
 		n := &algebra.Node{Op: algebra.Session, Exprs: []*expr{t.X}, Into: []algebra.Column{w.ids.New("session_start", types.Time.Type)}}
 		n.Windows.Gap = gap
+		n.Written = o.written
 		i = len(w.sessions)
 		w.sessions = append(w.sessions, session{o.partition, n})
 	}
