@@ -179,7 +179,7 @@ type classifier struct {
 	subtrees map[string]*class // the shared ones
 	labelled algebra.Renaming  // the label of each column, as of the latest node that has it
 	depth    int               // the number of correlated subqueries around the current node
-	kept     []digest          // one for each call of keep, each operator with a History, and each final query
+	kept     []digest          // one for each call of keep, each operator with a History, and each query with the option emit
 
 	ignoresOwners bool // see algebra.Call.Owner, which does not change what a query computes
 
@@ -227,6 +227,9 @@ func (k *classifier) classify(n *algebra.Node) (c *class) {
 		c.need(k.labelled.All(n.Uses())...)
 		if n.Final {
 			k.kept = append(k.kept, digestOf("final", c.digest))
+		}
+		if n.Updates {
+			k.kept = append(k.kept, digestOf("updates", c.digest))
 		}
 	case algebra.Shared:
 		c = k.reference(n)

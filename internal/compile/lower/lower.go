@@ -18,6 +18,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
+	"github.com/tridentd/tridentd/internal/compile/planner"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 )
@@ -68,6 +69,8 @@ type Result struct {
 	Tree  []string // describes the plan for people
 	// Fingerprint is the result of the function Fingerprint for the query's plan.
 	Fingerprint string
+	// Forgets is rel.Exchange.Forgets for the operator that takes the results.
+	Forgets time.Duration
 
 	step string
 	root *algebra.Node
@@ -88,6 +91,9 @@ func (l *Lowerer) Query(root *algebra.Node, names []string, step string) *Result
 	c := k.classify(root)
 	l.query, l.step = root.Name, step
 	r := &Result{Fingerprint: k.fingerprint(c, root), step: step, root: root}
+	if planner.ShowsOpenWindows(root) {
+		r.Forgets = l.windowRetention()
+	}
 	for _, p := range l.rows(c) {
 		columns := l.ensure(&p, k.labelled.All(root.Columns[1])...)
 		for i, name := range names { // the scales of a view may follow

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/types"
@@ -200,9 +201,12 @@ func (o *building) aggregate() rel.Operator {
 		a.Values = []rel.Value{rel.NewValue(types.Field{Name: "#rows", Type: types.Int}, aggfunc.Count, "", "count()", nil)}
 	}
 	if w != (algebra.Windows{}) {
-		a.Windows = &plan.Windows{Shape: shape(w), Retention: cmp.Or(o.WindowRetention, plan.DefaultRetention)}
+		a.Windows = &plan.Windows{Shape: shape(w), Retention: o.windowRetention()}
 		a.Closes, a.Reach = o.n.Closes, o.n.Reach
-		a.Emit, a.WindowLabel = plan.EmitCloses, o.step
+		a.WindowLabel = o.step
+		if !o.n.ShowsOpen {
+			a.Emit = plan.EmitCloses
+		}
 	}
 	columns := slices.Concat(algebra.IDs(o.n.Into), o.n.Keys, called, []label{0})
 	for i, f := range a.NewResults() {
@@ -215,6 +219,10 @@ func (o *building) aggregate() rel.Operator {
 		})
 	}
 	return a
+}
+
+func (l *Lowerer) windowRetention() time.Duration {
+	return cmp.Or(l.WindowRetention, plan.DefaultRetention)
 }
 
 func shape(w algebra.Windows) window.Windows {

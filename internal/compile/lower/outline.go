@@ -171,6 +171,7 @@ func (o outliner) operator(n *algebra.Node) *Outlined {
 // fixedSettings returns the settings of an operator without those that an edit may change while it keeps its rows.
 func fixedSettings(n *algebra.Node) algebra.Settings {
 	fixed := n.Settings
+	fixed.ShowsOpen = false
 	if fixed.Between != nil {
 		fixed.Between = new([2]time.Duration)
 	}

@@ -22,6 +22,7 @@ func (l *Lowerer) Store(r *Result) *rel.View {
 		}
 	}
 	v := &rel.View{Shuffle: rel.Shuffle{Exchange: rel.Exchange{Name: name, Stream: name, State: &rel.State{Name: name}}}}
+	v.Forgets = r.Forgets
 	v.KeepsScales = len(columns) > len(values)
 	if v.KeepsScales {
 		columns[len(values)].Name = "#scales"

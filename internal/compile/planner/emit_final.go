@@ -30,23 +30,30 @@ func emitFinal(root *node, columns *algebra.Columns) *node {
 	})
 }
 
-// rewriteFinal is algebra.Node.Rewrite for the nodes that belong to final queries. Each materialized view has its own
-// setting, so that all its readers share its operators.
-func rewriteFinal(n *node, isFinal bool, f func(*node) *node) *node {
+// rewriteFinal is algebra.Node.Rewrite for the nodes that belong to queries with the option emit.
+func rewriteFinal(n *node, hasEmit bool, f func(*node) *node) *node {
+	return rewriteWithEmit(n, hasEmit, func(n *node, hasEmit bool) *node {
+		if !hasEmit {
+			return n
+		}
+		return f(n)
+	})
+}
+
+// rewriteWithEmit is algebra.Node.Rewrite, and tells f whether a node belongs to a query with the option emit. Each
+// materialized view has its own setting, so that all its readers share its operators. f may modify only such a node.
+func rewriteWithEmit(n *node, hasEmit bool, f func(n *node, hasEmit bool) *node) *node {
 	if n.Op == algebra.View {
-		isFinal = n.Final
+		hasEmit = n.Final || n.Updates
 	}
 	var inputs []*node
 	for _, in := range n.In {
-		inputs = append(inputs, rewriteFinal(in, isFinal, f))
+		inputs = append(inputs, rewriteWithEmit(in, hasEmit, f))
 	}
-	switch {
-	case isFinal:
-		return f(n.On(inputs...))
-	case slices.Equal(inputs, n.In):
-		return n
+	if hasEmit || !slices.Equal(inputs, n.In) {
+		n = n.On(inputs...)
 	}
-	return n.On(inputs...)
+	return f(n, hasEmit)
 }
 
 // copySharedIntoFinal replaces the references to shared subtrees in final queries, because those hide event times.

@@ -34,6 +34,7 @@ func expandRanksWith(n *node, columns *algebra.Columns, sum *aggfunc.Func) *node
 	}
 	count := []algebra.Call{{Fn: aggfunc.Count.Name}}
 	ranked := &node{Op: algebra.Over, In: n.In, Keys: n.Keys, Order: n.Order, Ties: n.Ties, Calls: count, Into: n.Into}
+	ranked.Written = n.Written
 	if n.Ranking != algebra.RowNumber {
 		ranked = rankGroups(n, columns, sum)
 	}
@@ -50,6 +51,8 @@ func rankGroups(n *node, columns *algebra.Columns, sum *aggfunc.Func) *node {
 	count := []algebra.Call{{Fn: aggfunc.Count.Name}}
 	groups := &node{Op: algebra.Aggregate, In: []*node{in}, Keys: renamed.All(peers)}
 	ranks := &node{Op: algebra.Over, In: []*node{groups}, Keys: by.Keys, Order: by.Order, Calls: count, Into: n.Into}
+	groups.Written = n.Written
+	ranks.Written = n.Written
 	if n.Ranking == algebra.WithGaps {
 		size, through := columns.New("peers", types.Int.Type), columns.New("through", types.Int.Type)
 		groups.Calls, groups.Into = count, []algebra.Column{size}

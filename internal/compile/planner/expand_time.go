@@ -83,13 +83,13 @@ func expandSession(n *node, columns *algebra.Columns) *node {
 	at, previous := in.Ref(ids[0]), columns.New("previous", types.Time.Type)
 	order := []algebra.Sort{{Column: ids[0]}}
 	in = &node{
-		Op: algebra.Over, In: []*node{in}, Keys: n.Keys, Order: order,
+		Op: algebra.Over, In: []*node{in}, Keys: n.Keys, Order: order, Written: n.Written,
 		Calls: []algebra.Call{{Fn: aggfunc.Lag.Name, Args: []*expr{at}}}, Into: []algebra.Column{previous},
 	}
 	continues := sqlfunc.Compare("<", at, sqlfunc.Shift(previous.Ref(), n.Windows.Gap))
 	in, mark := columns.Compute(in, "mark", sqlfunc.If(sqlfunc.IsTrue(continues), algebra.Null(types.Time.Type), at))
 	return &node{ // of the rows with one time, the marked one comes first
 		Op: algebra.Over, In: []*node{in}, Keys: n.Keys, Order: append(slices.Clip(order), algebra.Sort{Column: mark[0], Descending: true}),
-		Calls: []algebra.Call{{Fn: aggfunc.Max.Name, Args: []*expr{in.Ref(mark[0])}}}, Into: n.Into,
+		Calls: []algebra.Call{{Fn: aggfunc.Max.Name, Args: []*expr{in.Ref(mark[0])}}}, Into: n.Into, Written: n.Written,
 	}
 }

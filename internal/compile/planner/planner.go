@@ -59,6 +59,7 @@ var Rules = []Rule{
 	{"guard_lists", guardLists},
 	{"seek_ranges", seekRanges},
 	{"narrow_elements", narrowElements},
+	{"emit_updates", emitUpdates},
 }
 
 // MaxNodes limits the size of a tree. Unnesting copies subtrees, so a short query could otherwise take very long.
@@ -105,6 +106,9 @@ func applyRules(root *node, columns *algebra.Columns, layers layerPlanner) (_ *n
 		return nil, err
 	}
 	if err := checkFinal(root); err != nil {
+		return nil, err
+	}
+	if err := checkUpdates(root); err != nil {
 		return nil, err
 	}
 	return layers.finish(withFrozenTries(root, columns, 0))

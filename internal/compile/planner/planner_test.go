@@ -46,6 +46,7 @@ func TestRules(t *testing.T) {
 			datadriven.RunTest(t, "testdata/"+rule.Name, func(t *testing.T, d *datadriven.TestData) string {
 				q := bind(t, d.Input)
 				q.Root.Final = d.Cmd == "final"
+				q.Root.Updates = d.Cmd == "updates"
 				for _, earlier := range planner.Rules[:i] {
 					q.Root = earlier.Apply(q.Root, q.IDs)
 				}

@@ -36,6 +36,9 @@ func withShared(root *node, columns *algebra.Columns, layers layerPlanner) (*nod
 		if err != nil {
 			return nil, err
 		}
+		if ShowsOpenWindows(planned) { // the reference would hide that from the operators after it
+			return nil, &UpdatesError{Problem: FollowsWindows, Step: planned, Written: algebra.Construct{Text: "a repeated subquery"}}
+		}
 		trees = append(trees, planned)
 		size += planned.Size()
 		if size > MaxNodes {

@@ -119,7 +119,7 @@ func newChangesStream(q *query) *stream {
 		}
 	}
 	stream.steps = append(stream.steps, pipeline.EventsText(c.Op, c.Key))
-	x := rel.Exchange{Name: c.Stream + "." + strconv.Itoa(len(stream.steps)), Stream: c.Stream}
+	x := rel.Exchange{Name: c.Stream + "." + strconv.Itoa(len(stream.steps)), Stream: c.Stream, Forgets: q.result.Forgets}
 	stream.operator = &rel.Events{
 		Shuffle: rel.Shuffle{Exchange: x}, NeedsKey: c.NeedsKey, FillsSink: true, Retained: c.Stream + ".events",
 		ChecksKey: q.checksKey(),

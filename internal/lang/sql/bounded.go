@@ -22,7 +22,7 @@ const (
 func windowRetentionField() *setting.Field {
 	return &setting.Field{
 		Name: "window_retention", Kind: setting.Duration, Default: "7d", Min: 1,
-		Doc: "How long an aggregate keeps a window after it has emitted it.",
+		Doc: "How long an aggregate keeps a window after it has closed. So does a view or a sink with emit = 'updates'.",
 	}
 }
 
@@ -38,7 +38,7 @@ func (s *script) boundedSpellings() map[rel.Operator]string {
 			}
 		}
 		operators = slices.DeleteFunc(operators, s.waitsForWatermark)
-		mayBeFinal := len(operators) > 0 && !q.root.Final && q.partOf == nil && timedStreams.Finds(q.root)
+		mayBeFinal := len(operators) > 0 && !q.root.Final && q.result.Forgets == 0 && q.partOf == nil && timedStreams.Finds(q.root)
 		canBeFinal := mayBeFinal && s.tryFinal(q) == nil
 		for _, op := range operators {
 			if canBeFinal && s.isOwnOperator(q, op) {

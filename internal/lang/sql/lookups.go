@@ -8,6 +8,7 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/decl"
 	"github.com/tridentd/tridentd/internal/lang/pipeline"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // keepHistory applies the option history of a table. isTimed says that its records have an event time.
@@ -51,7 +52,10 @@ func (s *script) loadLookedUpFirst() {
 func (s *script) batchCauses(op rel.Operator) []string {
 	l, isLookup := op.(*rel.StateLookup)
 	_, isDedup := op.(*rel.Dedup)
+	a, isAggregate := op.(*rel.Aggregate)
 	switch {
+	case isAggregate && a.Windows != nil && a.Emit == plan.EmitUpdates:
+		return []string{"closed windows are dropped after window_retention, which is batch time, and " + pipeline.LateByBatches}
 	case isLookup && !l.AsOf() && s.ofQuery[l.In]:
 		return []string{"finds the row of a view as the current batch leaves it"}
 	case isLookup && !l.AsOf():

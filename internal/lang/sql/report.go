@@ -97,6 +97,9 @@ func (s *script) reportQueries() {
 		if !q.root.AppendOnly() {
 			kind = "updating, " + q.keyText()
 		}
+		if q.result.Forgets > 0 {
+			kind += ", and the store keeps each for " + plan.AfterClosing(q.result.Forgets)
+		}
 		s.binder.Report.Streams = append(s.binder.Report.Streams, plan.Remark{What: q.Name, Says: kind})
 		s.warnOfLostZeros(q)
 		s.warnOfTolerated(q)

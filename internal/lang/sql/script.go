@@ -220,8 +220,10 @@ func (s *script) add(q *query, chosen []plan.QueryPlan) {
 	if q.Bound != nil {
 		err = s.planOrImplyFinal(q, chosen)
 	}
-	switch {
-	case err != nil && q.Bound.Root.Final:
+	switch notUpdating, _ := errors.AsType[*planner.UpdatesError](err); {
+	case notUpdating != nil:
+		s.reportNotUpdating(q, notUpdating)
+	case err != nil && q.hasEmit():
 		s.reportNotFinal(q, err)
 	case planner.NeedsSplit(err) && !q.sink:
 		s.computeOnRead(q, err, chosen)

@@ -1,23 +1,34 @@
 package sqlfile
 
-import "slices"
+import (
+	"slices"
 
-// Emit is the option of a materialized view or a sink that asks for final results.
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
+)
+
+// Emit is the option of a materialized view or a sink that asks for final results, or for the updates of open windows.
 const Emit = "emit"
 
 func isEmit(o Option) bool { return o.Name() == Emit }
 
-// isFinal reads the option Emit.
-func (r *reader) isFinal(options []Option) bool {
+// readEmit gives a view or a sink what its option Emit asks for.
+func (r *reader) readEmit(rel *sqlquery.Relation, options []Option) {
 	i := slices.IndexFunc(options, isEmit)
 	if i < 0 {
-		return false
+		return
 	}
+	first := options[i].Values[0].Text
 	for _, v := range options[i].Values {
-		if v.Text != "final" {
-			r.errorf(v.At, "write emit = 'final', or leave the option out", "emit cannot be %q", v.Text)
-			return false
+		switch {
+		case v.Text != "final" && v.Text != "updates":
+			r.errorf(v.At, "write emit = 'updates' to see open windows, or emit = 'final' for rows that never change",
+				"emit cannot be %q", v.Text)
+			return
+		case v.Text != first:
+			r.errorf(v.At, "remove one of them", "emit cannot be both %q and %q", first, v.Text)
+			return
 		}
 	}
-	return true
+	rel.Final = first == "final"
+	rel.Updates = first == "updates"
 }

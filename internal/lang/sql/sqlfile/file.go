@@ -414,7 +414,7 @@ func (r *reader) createAs(s *ast.CreateTableAsStmt) {
 	rel := r.relation(s.Into.Rel, s.Query, s.Into.ColNames)
 	q := &Query{Name: rel.Name, At: rel.At, Options: r.options(s.Into.Options), relation: rel}
 	rel.Materialized = s.Objtype == ast.ObjectType_OBJECT_MATVIEW
-	rel.Final = r.isFinal(q.Options)
+	r.readEmit(rel, q.Options)
 	ofViews := []string{Emit, "timeout", IgnoreDrift}
 	other := slices.IndexFunc(q.Options, func(o Option) bool { return !slices.Contains(ofViews, o.Name()) })
 	switch {
@@ -464,7 +464,7 @@ func (r *reader) insert(s *ast.InsertStmt) {
 		Columns: t.Columns, Key: t.Key, Misread: t.Misread,
 	}
 	rel.KeepsBytes = r.writesBytes(t.Options)
-	rel.Final = r.isFinal(t.Options)
+	r.readEmit(rel, t.Options)
 	if s.WithClause != nil {
 		rel.Select = &ast.SelectStmt{
 			WithClause: s.WithClause, Op: ast.SetOperation_SETOP_NONE,
