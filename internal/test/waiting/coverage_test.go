@@ -23,6 +23,7 @@ import (
 var undrawn = map[string]string{
 	// These languages cannot spell them.
 	"dedup: Last":                 "sql",
+	"expiring copy: Retention":    "go yaml",
 	"interval join: NewCondition": "go",
 	"interval join: On":           "go sql",
 	"interval join: Window":       "sql",

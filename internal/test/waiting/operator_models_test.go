@@ -63,6 +63,17 @@ func closedWindow(round int, events []event, reach *int) outcome {
 	return outcome{pair: pair{A: sumOf(events)}, round: round, covers: idsOf(events), isHeld: true, reach: reach}
 }
 
+// showing adds the row of a window that is open after a round to the outcomes, and its retraction in the next round.
+func showing(all []outcome, r round, open outcome) []outcome {
+	if !r.ShowsOpen {
+		return all
+	}
+	retraction := open
+	retraction.round++
+	retraction.isRetracted = true
+	return append(all, open, retraction)
+}
+
 // replacing returns the outcomes with which a round replaces all current results.
 func replacing(round int, before, after []pair) (all []outcome) {
 	for _, p := range before {
@@ -289,6 +300,8 @@ func windowModel(rounds []round) (all []outcome) {
 			if w.start+r.Size <= r.until {
 				all = append(all, closedWindow(n, events, &w.start))
 				delete(open, w)
+			} else {
+				all = showing(all, r, closedWindow(n, events, &w.start))
 			}
 		}
 	}
@@ -314,6 +327,9 @@ func sessionModel(rounds []round) (all []outcome) {
 			open[e.Key] = append(open[e.Key], e)
 		}
 		closeBy(r.until)
+		for _, events := range open {
+			all = showing(all, r, closedWindow(n, events, new(events[0].minute()-r.Size)))
+		}
 	}
 	return all
 }

@@ -13,8 +13,8 @@ func (v variant) sql() string {
 CREATE MATERIALIZED VIEW paid AS SELECT count(*) n FROM payments;
 CREATE MATERIALIZED VIEW billed AS SELECT count(*) n FROM invoices;
 CREATE MATERIALIZED VIEW totals `
-	if q.isFinal {
-		text += "WITH (emit = 'final') AS SELECT a, b, 1::bigint n FROM (" + q.query + ") r;\n"
+	if q.emit != "" {
+		text += "WITH (emit = '" + q.emit + "') AS SELECT a, b, 1::bigint n FROM (" + q.query + ") r;\n"
 	} else {
 		text += "AS SELECT a, b, count(*) n FROM (" + q.query + ") r GROUP BY 1, 2;\n"
 	}
@@ -48,7 +48,7 @@ func intervalInSQL(s settings) sqlText {
 		return sqlText{}
 	}
 	q := s.boundedJoinInSQL()
-	q.isFinal = s.Kind == "full" || s.Condition != "" // otherwise some of those would be unbounded joins
+	q.emit = when(s.Kind == "full" || s.Condition != "", "final") // otherwise some of those would be unbounded joins
 	return q
 }
 
@@ -80,7 +80,8 @@ func (s settings) sumsInSQL(from string) sqlText {
 	}
 	return sqlText{
 		statements: fmt.Sprintf("SET window_retention = '%dm';", s.Retention),
-		query:      "SELECT sum(id)::int a, 0 b FROM " + from + " GROUP BY k, window_start",
+		query:      "SELECT sum(" + when(s.KeepsValues, "DISTINCT ") + "id)::int a, 0 b FROM " + from + " GROUP BY k, window_start",
+		emit:       cmp.Or(when(s.ShowsOpen, "updates"), when(s.KeepsValues, "final")),
 	}
 }
 
@@ -135,7 +136,7 @@ func overInSQL(s settings) sqlText {
 		frame = "RANGE " + interval(s.Slide)
 	}
 	query := "SELECT id a, (sum(id) OVER (PARTITION BY k ORDER BY at " + frame + " PRECEDING))::int b FROM invoices"
-	return sqlText{query: query, isFinal: true}
+	return sqlText{query: query, emit: "final"}
 }
 
 func rankingInSQL(s settings) sqlText {

@@ -23,6 +23,8 @@ type settings struct {
 	Last           bool // a dedup keeps the last row
 	IsTable        bool // the rows that expire are those of a table, not of an aggregate
 	HidesRanks     bool // the results of a ranking lack their ranks
+	ShowsOpen      bool // windows in SQL have emit = 'updates'
+	KeepsValues    bool // they use sum(DISTINCT id), which equals their sum
 	InOrder        bool // an updater gets its records in the order of their times
 }
 
@@ -64,7 +66,7 @@ type sqlText struct {
 	query      string
 	statements string // precede the view
 	dedup      string // options of the table invoices
-	isFinal    bool   // the view has the query's own rows, with emit = 'final'
+	emit       string // if it is set, the view has the query's own rows, with that option
 }
 
 func oneOf[T any](r *rand.Rand, choices ...T) T { return choices[r.IntN(len(choices))] }
@@ -75,6 +77,8 @@ func toss(r *rand.Rand) bool { return r.IntN(2) == 0 }
 func rarely(r *rand.Rand) bool { return r.IntN(5) == 0 }
 
 func always(settings) bool { return true }
+
+func showsOpen(s settings) bool { return s.ShowsOpen }
 
 // india is 330 minutes ahead of UTC all year.
 const (
@@ -137,16 +141,16 @@ var (
 			}
 			return s
 		},
-		usable: []string{"Retention"},
-		model:  windowModel, inGo: windowsInGo, inYAML: windowsInYAML, inSQL: windowsInSQL,
+		usable: []string{"Retention", "ShowsOpen"}, updates: showsOpen,
+		model: windowModel, inGo: windowsInGo, inYAML: windowsInYAML, inSQL: windowsInSQL,
 	}
 	sessions = &operator{
 		name: "sessions",
 		draw: func(r *rand.Rand) settings {
 			return settings{Size: oneOf(r, 20, 35, 60), Retention: oneOf(r, 20000, 40000), ByBatch: rarely(r)}
 		},
-		usable: []string{"Retention"},
-		model:  sessionModel, inGo: sessionsInGo, inYAML: sessionsInYAML, inSQL: sessionsInSQL,
+		usable: []string{"Retention", "ShowsOpen"}, updates: showsOpen,
+		model: sessionModel, inGo: sessionsInGo, inYAML: sessionsInYAML, inSQL: sessionsInSQL,
 	}
 	countWindows = &operator{
 		name: "count windows",
@@ -225,6 +229,16 @@ type variant struct {
 	settings
 }
 
+// drawIn returns a variant of an operator, with the settings that only SQL has if that is the language.
+func (o *operator) drawIn(r *rand.Rand, language string) variant {
+	v := variant{o, o.draw(r)}
+	if language == "sql" && (o == timeWindows || o == sessions) {
+		v.ShowsOpen = toss(r)
+		v.KeepsValues = rarely(r)
+	}
+	return v
+}
+
 func (v variant) isUpdating() bool { return v.updates != nil && v.updates(v.settings) }
 
 // canBeSpelledIn reports whether a language has the operator with these settings.
@@ -268,8 +282,8 @@ func drawEdit(r *rand.Rand, language string) (was, is variant) {
 			after = oneOf(r, replaceable...)
 		}
 		for range 100 {
-			was = variant{before, before.draw(r)}
-			is = variant{after, after.draw(r)}
+			was = before.drawIn(r, language)
+			is = after.drawIn(r, language)
 			n := len(is.edited(was))
 			if (before != after || n > 0 && n <= mostEdited) && was.canBeSpelledIn(language) && is.canBeSpelledIn(language) {
 				return was, is

@@ -71,6 +71,7 @@ func (v verdict) outcomesFrom(origin changeplan.Origin) []outcome {
 	rounds := v.roundsOf(v.is, 0)
 	for n := range roundsBefore {
 		rounds[n].settings = v.was.settings
+		rounds[n].ShowsOpen = v.is.ShowsOpen // it does not affect what the operator stores
 	}
 	return v.is.model(rounds)
 }
@@ -205,7 +206,11 @@ func (v verdict) originBefore(recipient string) changeplan.Origin {
 		origin = v.originOf(named("billed"))
 	default:
 		origin = v.originOf(named(recipient))
-		if recipient == theSink && origin == kept { // it shares the operator of the view
+		switch {
+		case recipient != theSink || origin != kept:
+		case v.was.ShowsOpen && v.startsEmpty(theSink): // the view alone takes over the stored windows
+			origin = changeplan.NoInput
+		default: // it shares the operator of the view
 			origin = v.originOf(named(theView))
 		}
 	}
@@ -218,6 +223,12 @@ func (v verdict) originBefore(recipient string) changeplan.Origin {
 		return changeplan.NoInput
 	}
 	return kept
+}
+
+func (v verdict) startsEmpty(name string) bool {
+	return slices.ContainsFunc(v.plan.Losses, func(l changeplan.Loss) bool {
+		return l.Needs.Setting == changeplan.StartEmpty && l.Subject.Name == name
+	})
 }
 
 // hasEarlierRows reports whether a recipient still has the results from before the edit.
@@ -277,7 +288,10 @@ func (v verdict) checkRows(rounds int) {
 				}
 			}
 		case v.hasEarlierRows(recipient):
-			required = append(required, v.earlier()...)
+			closed := v
+			closed.trial = new(*v.trial)
+			closed.was.ShowsOpen = false // the rows of open windows are replaced
+			required = append(required, closed.earlier()...)
 			if v.states(named(recipient), changeplan.Repeated) { // a source that had no watermark has released nothing
 				optional = append(optional, past(v.outcomesFrom(origin))...)
 			}

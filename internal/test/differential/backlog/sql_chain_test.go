@@ -16,6 +16,9 @@ type sqlChain struct {
 
 	bounded, plain strings.Builder
 	views          int
+
+	shortRetention bool
+	showsOpen      bool // the view result has emit = 'updates', and the sink upserted reads it
 }
 
 // sqlStep returns a query in both forms. It reads the previous view under the name $in.
@@ -33,7 +36,8 @@ var (
 // generateSQL returns a chain that ends in the view result, and in the sink appended.
 func generateSQL(seed uint64) *sqlChain {
 	c := &sqlChain{dice: newDice(seed, 2)}
-	if c.sometimes(4, "short retention") {
+	c.shortRetention = c.sometimes(4, "short retention")
+	if c.shortRetention {
 		c.bounded.WriteString("SET window_retention = '1s';\n")
 	}
 	c.table(fixed, "k bigint PRIMARY KEY, v bigint", "json", "load = 'first'")
@@ -43,17 +47,33 @@ func generateSQL(seed uint64) *sqlChain {
 		last = c.view(union, union)
 	}
 	last = c.extend(last, firstSteps, c.r.IntN(3))
-	if c.sometimes(8, "sessions") { // which take only the event time of a source, and allow no windows after them
-		last = c.extend(last, []sqlStep{(*sqlChain).sessions}, 1)
+	if c.sometimes(6, "sessions") { // which take only the event time of a source, and allow no windows after them
+		last = c.lastWindows(last, (*sqlChain).sessions)
+		c.showsOpen = c.sometimes(2, "open sessions")
 	} else {
 		last = c.extend(last, laterSteps, c.r.IntN(4))
+		c.showsOpen = c.sometimes(4, "open windows")
+		if c.showsOpen { // earlier windows must be in a materialized view
+			stored := c.declareView(true, "TABLE "+last, "TABLE "+last)
+			last = c.lastWindows(stored, (*sqlChain).window)
+		}
 	}
 	if c.rules == nil && c.sometimes(3, "table without lookups") {
 		c.declareTable(false)
 	}
-	result := "SELECT k, v, extract(epoch FROM at)::bigint AS at FROM " + last
+	result := "SELECT k, v, extract(epoch FROM at)::bigint AS at, at AS since FROM " + last
+	if c.showsOpen && c.sometimes(3, "condition on open windows") { // rows come and go as their values grow
+		result += " WHERE v % 3 > 0"
+	}
 	fmt.Fprintf(&c.plain, "CREATE VIEW result AS %s;\n", result)
-	fmt.Fprintf(&c.bounded, "CREATE MATERIALIZED VIEW result WITH (emit = 'final') AS %s;\n", result)
+	if c.showsOpen {
+		fmt.Fprintf(&c.bounded, "CREATE MATERIALIZED VIEW result WITH (emit = 'updates') AS %s;\n", result)
+		c.bounded.WriteString("CREATE TABLE upserted WITH (connector = 'kafka', brokers = '127.0.0.1:1', topic = 'upserted',\n" +
+			"  key = 'k, since') AS SELECT * FROM result;\n" +
+			"CREATE TABLE changes WITH (connector = 'file', dir = 'changes', changes.op = 'op') AS SELECT * FROM result;\n")
+	} else {
+		fmt.Fprintf(&c.bounded, "CREATE MATERIALIZED VIEW result WITH (emit = 'final') AS %s;\n", result)
+	}
 	fmt.Fprintf(&c.bounded, "CREATE TABLE appended WITH (connector = 'file', dir = 'out', emit = 'final') AS %s;\n", result)
 	return c
 }
@@ -67,6 +87,12 @@ func (c *sqlChain) extend(last string, steps []sqlStep, n int) string {
 	return last
 }
 
+// lastWindows adds a plain view with windows, so that the option emit of its readers applies to it.
+func (c *sqlChain) lastWindows(last string, step sqlStep) string {
+	bounded, plain := step(c)
+	return c.declareView(false, strings.ReplaceAll(bounded, "$in", last), strings.ReplaceAll(plain, "$in", last))
+}
+
 func (c *sqlChain) table(name, columns, format, options string) {
 	fmt.Fprintf(&c.bounded, "CREATE TABLE %s (%s)\n"+
 		"  WITH (connector = 'kafka', brokers = '127.0.0.1:1', topics = '%[1]s', format = '%[3]s', %[4]s);\n",
@@ -76,9 +102,13 @@ func (c *sqlChain) table(name, columns, format, options string) {
 
 // view declares a view, and returns its name.
 func (c *sqlChain) view(bounded, plain string) string {
+	return c.declareView(c.sometimes(5, "stored view"), bounded, plain)
+}
+
+func (c *sqlChain) declareView(isStored bool, bounded, plain string) string {
 	c.views++
 	name := fmt.Sprint("v", c.views)
-	if c.sometimes(5, "stored view") {
+	if isStored {
 		fmt.Fprintf(&c.bounded, "CREATE MATERIALIZED VIEW %s WITH (emit = 'final') AS %s;\n", name, bounded)
 	} else {
 		fmt.Fprintf(&c.bounded, "CREATE VIEW %s AS %s;\n", name, bounded)
@@ -266,7 +296,7 @@ func (c *sqlChain) window() (bounded, plain string) {
 	c.drawn.note("window", true)
 	bounded, plain = c.windows()
 	bound := pick(c.r, "window_start", "window_end")
-	query := fmt.Sprintf("SELECT k, sum(v)::bigint %% %d AS v, %s AS at FROM $in, ", modulus, bound)
+	query := fmt.Sprintf("SELECT k, %s AS v, %s AS at FROM $in, ", c.aggregates(), bound)
 	groups := " GROUP BY k, " + bound
 	return query + bounded + groups, query + plain + groups
 }
@@ -282,9 +312,35 @@ func (c *sqlChain) bestOfWindow() (bounded, plain string) {
 	return fmt.Sprintf(query, bounded), fmt.Sprintf(query, plain)
 }
 
+// keepingValues are the aggregates that keep the values of a group. $x has few different values, and nulls.
+var keepingValues = []string{
+	"count(DISTINCT $x)",
+	"sum(DISTINCT $x)",
+	"array_agg($x ORDER BY at DESC, v)",
+	"array_agg(DISTINCT $x)",
+	"array_agg(v ORDER BY v) FILTER (WHERE $x = 1)",
+	"string_agg($x::text, '-' ORDER BY v)",
+	"percentile_cont(0.25) WITHIN GROUP (ORDER BY $x)",
+	"percentile_disc(0.5) WITHIN GROUP (ORDER BY $x DESC)",
+	"mode() WITHIN GROUP (ORDER BY $x)",
+}
+
+// aggregates returns the value of a group: its sum, or a hash of the text of some keepingValues.
+func (c *sqlChain) aggregates() string {
+	if !c.sometimes(2, "aggregates that keep values") {
+		return fmt.Sprintf("sum(v)::bigint %% %d", modulus)
+	}
+	var texts []string
+	for _, i := range c.r.Perm(len(keepingValues))[:1+c.r.IntN(4)] {
+		texts = append(texts, "coalesce(("+strings.ReplaceAll(keepingValues[i], "$x", "nullif(v % 4, 0)")+")::text, 'null')")
+	}
+	hash := "md5(" + strings.Join(texts, " || ") + ")"
+	return fmt.Sprintf("translate(left(%s, 9), 'abcdef', '123456')::bigint %% %d", hash, modulus)
+}
+
 func (c *sqlChain) sessions() (bounded, plain string) {
 	gap := fmt.Sprintf("interval '%ds'", pick(c.r, 1, 4))
-	query := fmt.Sprintf("SELECT k, sum(v)::bigint %% %d AS v, since AS at FROM (SELECT k, v, ", modulus)
+	query := "SELECT k, " + c.aggregates() + " AS v, since AS at FROM (SELECT k, v, at, "
 	const groups = ") s GROUP BY k, since"
 	return query + "session_start(at, " + gap + ") OVER (PARTITION BY k) AS since FROM $in" + groups,
 		query + "(SELECT max(at) FROM $in b WHERE b.k = r.k AND b.at <= r.at AND NOT EXISTS (" +

@@ -4,12 +4,15 @@ package backlog
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan/released"
@@ -62,7 +65,7 @@ func (c *sqlChain) rowsIn(t *testing.T, pg *pgx.Conn) []record {
 	}
 	columns := []string{"source", "position", "lane", "k", "v", "at", "stamp", "tombstone"}
 	must(tx.CopyFrom(ctx, pgx.Identifier{"records"}, columns, pgx.CopyFromRows(records)))
-	return must(pgx.CollectRows(must(tx.Query(ctx, "SELECT * FROM result")), pgx.RowToStructByNameLax[record]))
+	return must(pgx.CollectRows(must(tx.Query(ctx, "SELECT k, v, at FROM result")), pgx.RowToStructByNameLax[record]))
 }
 
 // check runs the bounded SQL under each schedule, after a batch that loads the fixed table.
@@ -74,11 +77,22 @@ func (c *sqlChain) check(t *testing.T, want []record) {
 	pl := must(released.Unwrap(parsed.Plan()))
 	for _, s := range schedules(c.r, c.input) {
 		steps := slices.Insert(s.steps(c.input), 0, loadFixed())
+		steps = append(steps, scripted.Step{Idle: steps[len(steps)-1].Idle}) // it ends the short retention of the last windows
 		runBatches(t, c.r, pl, steps, txstate.CurrentSemantics, func(snap *pebblestate.Snapshot, outputs scripted.Outputs) {
 			if causes := rejected(t, snap); causes != nil {
 				t.Fatalf("%s: rows are rejected by %q", s.name, causes)
 			}
-			for name, got := range map[string][]record{"view": viewRows(t, snap, "result"), "sink": sinkRows(outputs)} {
+			results := map[string][]record{"view": viewRows(t, snap, "result"), "sink": sinkRows(outputs)}
+			if c.showsOpen {
+				results["topic"] = upsertedRows(outputs, snap.Txid())
+				results["log of changes"] = changedRows(t, outputs, snap.Txid())
+			}
+			if c.showsOpen && c.shortRetention {
+				delete(results, "view")
+				requireEmpty(t, snap, "result", "result.inputs", "upserted.changes.events", "upserted.changes.events.inputs",
+					"changes.changes.events")
+			}
+			for name, got := range results {
 				if !slices.Equal(texts(got), texts(want)) {
 					t.Fatalf("%s: the %s has\n%s\nbut PostgreSQL has\n%s", s.name, name, texts(got), texts(want))
 				}
@@ -117,6 +131,52 @@ func sinkRows(outputs scripted.Outputs) (rows []record) {
 		}
 	}
 	return rows
+}
+
+// upsertedRows returns the latest record of each key of the sink upserted.
+func upsertedRows(outputs scripted.Outputs, last batch.Txid) []record {
+	byKey := map[string]record{}
+	for txid := range last {
+		for _, written := range outputs["upserted"][txid+1] {
+			delete(byKey, string(written.Key))
+			if written.Value != nil {
+				var r record
+				must(0, json.Unmarshal(written.Value, &r))
+				byKey[string(written.Key)] = r
+			}
+		}
+	}
+	return slices.Collect(maps.Values(byKey))
+}
+
+// changedRows applies the inserts and deletes of the sink changes.
+func changedRows(t *testing.T, outputs scripted.Outputs, last batch.Txid) (rows []record) {
+	for txid := range last {
+		for _, written := range outputs["changes"][txid+1] {
+			var r record
+			var change struct{ Op string }
+			must(0, errors.Join(json.Unmarshal(written.Value, &r), json.Unmarshal(written.Value, &change)))
+			switch i := slices.Index(rows, r); {
+			case change.Op == "insert":
+				rows = append(rows, r)
+			case i < 0:
+				t.Fatalf("batch %d deletes %s, which was never inserted", txid+1, r)
+			default:
+				rows = slices.Delete(rows, i, i+1)
+			}
+		}
+	}
+	return rows
+}
+
+// requireEmpty checks that some states exist, and have no rows.
+func requireEmpty(t *testing.T, snap *pebblestate.Snapshot, names ...string) {
+	for _, name := range names {
+		must(query.Schema(snap, name))
+		for row, err := range snap.Scan(t.Context(), name, nil, nil) {
+			t.Fatalf("%s still has the key %x after the retention", name, must(row.Key, err))
+		}
+	}
 }
 
 func texts(rows []record) (all []string) {
