@@ -12,7 +12,8 @@ import (
 )
 
 // AppendSessionTime appends what follows the head (Lateness.AppendHead) of a row in sessions, before its arguments. late
-// holds the fields that are emitted if the row is late.
+// holds the fields that are emitted if the row is late. If the aggregate is AppendOnly, it is instead a keyedwindow.Delta
+// with the record of a row that may be late.
 func AppendSessionTime(dst []byte, at int64, late []byte) []byte {
 	return enc.AppendBytes(opstate.AppendTime(dst, at), late)
 }
@@ -157,6 +158,13 @@ func (o *sessions) apply() error {
 }
 
 func (o *sessions) turnAway(head rowHead, change plan.Change, at int64, fields []byte) error {
+	if o.current.AppendOnly {
+		d, err := keyedwindow.ReadDelta(fields)
+		if err == nil {
+			d.Reject(o.c, o.late.step, o.gap)
+		}
+		return err
+	}
 	o.late.note(o.c, o.key, head, change, at)
 	for n := change.Count(); n > 0 && o.forwardsLate; n-- {
 		if err := o.Send(o.c, keyedwindow.Row{Kind: keyedwindow.Late, Start: at, Cells: fields}); err != nil {

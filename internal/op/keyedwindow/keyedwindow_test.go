@@ -289,7 +289,7 @@ func TestGarbledValuesAreRefused(t *testing.T) {
 	if err := count.load([]byte{2, 9}); err == nil {
 		t.Error("a count's value that is cut off is taken")
 	}
-	if _, err := readDelta([]byte{1, 2}); err == nil {
+	if _, err := ReadDelta([]byte{1, 2}); err == nil {
 		t.Error("a delta that is cut off is taken")
 	}
 	if _, err := ReadRow(nil); err == nil {
@@ -301,7 +301,7 @@ func TestGarbledValuesAreRefused(t *testing.T) {
 		count.Wake(b)
 		_ = session.load(b)
 		_ = count.load(b)
-		_, _ = readDelta(b)
+		_, _ = ReadDelta(b)
 		_, _ = ReadRow(b)
 	})
 }

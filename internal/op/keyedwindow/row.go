@@ -102,7 +102,8 @@ func AppendDelta(dst []byte, d *Delta) []byte {
 	return append(dst, d.Cells...)
 }
 
-func readDelta(b []byte) (d Delta, err error) {
+// ReadDelta decodes the result of AppendDelta.
+func ReadDelta(b []byte) (d Delta, err error) {
 	r := enc.NewReader(b)
 	kind := r.Byte()
 	d.Time = r.Varint()

@@ -106,7 +106,7 @@ func (o *Session) place(c *plan.KeyContext, old []byte, deltas [][]byte, take fu
 	o.was = append(o.was[:0], o.open...)
 	o.late = o.late[:0]
 	for _, b := range deltas {
-		d, err := readDelta(b)
+		d, err := ReadDelta(b)
 		if err != nil {
 			return err
 		}
@@ -171,16 +171,21 @@ func (o *Session) turnAway(c *plan.KeyContext, d *Delta) error {
 	if o.DropLate {
 		return nil
 	}
+	d.Reject(c, o.Step, o.Gap)
+	return nil
+}
+
+// Reject records a row that is late for sessions with the given gap. It must have an Origin.
+func (d *Delta) Reject(c *plan.KeyContext, step string, gap int64) {
 	var from *plan.Origin
 	if d.Origin.Partition.Topic != "" { // stages have none
 		from = &plan.Origin{Partition: d.Origin.Partition, Offset: d.Origin.Offset}
 	}
 	c.Reject(plan.Rejected{
-		From: from, Kind: plan.RejectLate, Step: o.Step, Timestamp: d.Origin.Timestamp, Key: slices.Clone(d.Origin.Key), Value: slices.Clone(d.Origin.Value),
+		From: from, Kind: plan.RejectLate, Step: step, Timestamp: d.Origin.Timestamp, Key: slices.Clone(d.Origin.Key), Value: slices.Clone(d.Origin.Value),
 		Cause: fmt.Sprintf("row of %s at offset %d: the session that it would begin had ended at %s: event time %s, watermark %s",
-			d.Origin.Partition, d.Origin.Offset, plan.TimeText(o.alone(d.Time)), plan.TimeText(d.Time), plan.TimeText(c.Now)),
+			d.Origin.Partition, d.Origin.Offset, plan.TimeText(opstate.Plus(d.Time, gap)), plan.TimeText(d.Time), plan.TimeText(c.Now)),
 	})
-	return nil
 }
 
 // write updates the output and emits its changes. It also closes sessions and expires closed ones.

@@ -74,7 +74,7 @@ func (o *Session) loadTouched(c *plan.KeyContext, deltas [][]byte) error {
 	o.byEnd.Open(c.Index, openMap, o.indexed.saved)
 	var reaches []span
 	for _, b := range deltas {
-		d, err := readDelta(b)
+		d, err := ReadDelta(b)
 		if err != nil {
 			return err
 		}

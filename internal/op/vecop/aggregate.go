@@ -235,13 +235,7 @@ func (s *combineStep) list(sel []int32) {
 			}
 			if s.c.mark.SessionEnded(d.Time, shape.Size()) {
 				// The row may be late, so the operator needs enough to reject or forward it.
-				rec := &s.t.records[record]
-				d.Origin = &keyedwindow.Origin{
-					Partition: s.t.tc.Partition, Offset: rec.Offset, Timestamp: rec.Timestamp, Key: rec.Key, Value: rec.Value,
-				}
-				if from, row := s.t.feeder.origin(record); from != nil {
-					d.Origin = &keyedwindow.Origin{Partition: from.Partition, Offset: from.Offset, Value: row}
-				}
+				d.Origin = s.t.sessionOrigin(record)
 				s.wire = vec.AppendRow(s.wire[:0], s.lateColumns, int(i))
 				d.Wire = s.wire
 			}
@@ -258,4 +252,13 @@ func (s *combineStep) list(sel []int32) {
 		l.add(s.f.offsets[i], path)
 		s.orderKeys.note(&l.orderKeys, i)
 	}
+}
+
+// sessionOrigin returns what a session operator needs to reject a record.
+func (t *task) sessionOrigin(record int32) *keyedwindow.Origin {
+	if from, row := t.feeder.origin(record); from != nil {
+		return &keyedwindow.Origin{Partition: from.Partition, Offset: from.Offset, Value: row}
+	}
+	rec := &t.records[record]
+	return &keyedwindow.Origin{Partition: t.tc.Partition, Offset: rec.Offset, Timestamp: rec.Timestamp, Key: rec.Key, Value: rec.Value}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/op/aggregate"
+	"github.com/tridentd/tridentd/internal/op/keyedwindow"
 	"github.com/tridentd/tridentd/internal/op/stored"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -91,7 +92,7 @@ func (s *retractingStep) run(sel []int32) []int32 {
 			l.data = value.AppendBinary(l.data, value.BytesOf(s.order.of(i)))
 		default:
 			l.data = s.appendHead(l.data, s.lateness, i)
-			s.buf = vec.AppendRow(s.buf[:0], s.lateFields, int(i))
+			s.buf = s.appendIfLate(s.buf[:0], i)
 			l.data = aggregate.AppendSessionTime(l.data, s.timeOf(i), s.buf)
 		}
 		l.data = s.appendRow(l.data, i)
@@ -100,6 +101,18 @@ func (s *retractingStep) run(sel []int32) []int32 {
 	}
 	s.late.flush()
 	return nil
+}
+
+// appendIfLate appends what a session operator needs if row i is late: see aggregate.AppendSessionTime.
+func (s *retractingStep) appendIfLate(dst []byte, i int32) []byte {
+	at := s.timeOf(i)
+	switch {
+	case s.out.to.Retracted:
+		return vec.AppendRow(dst, s.lateFields, int(i))
+	case s.mark.SessionEnded(at, s.windows.Shape.Size()):
+		return keyedwindow.AppendDelta(dst, &keyedwindow.Delta{Time: at, Origin: s.t.sessionOrigin(s.f.records[i])})
+	}
+	return dst
 }
 
 // timeOf returns the time that decides the windows of row i.
