@@ -148,8 +148,6 @@ type QuerySink struct {
 	State string `json:"state,omitempty"`
 	// Upserts says that State holds the rows by the sink's key.
 	Upserts bool `json:"upserts,omitempty"`
-	// Forgets says that State lacks the rows of expired windows, which the destination keeps.
-	Forgets bool `json:"forgets,omitempty"`
 	// Columns are the columns of those rows.
 	Columns []state.Column `json:"columns,omitempty"`
 }

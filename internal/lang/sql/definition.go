@@ -106,7 +106,6 @@ func (s *script) defineSink(d *plan.Definition, q *query) plan.QuerySink {
 	if x := s.binder.Stage(q.changes.operator); x.FillsSink() {
 		e := x.Node.(*rel.Events)
 		def.State, def.Upserts = e.Retained, e.State != nil
-		def.Forgets = e.Forgets > 0
 		for _, f := range e.Fields {
 			def.Columns = append(def.Columns, types.StateColumns([]types.Field{f.Field})...)
 		}

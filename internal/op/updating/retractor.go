@@ -59,6 +59,9 @@ func Resend(was, is []byte) []byte {
 // columns.
 func ResendConverted(was, is []byte, convert func(row []byte) ([]byte, error)) ([]byte, error) {
 	received, _, _ := splitResend(was)
+	if len(is) > 0 { // the new value says whether the identity is final
+		_, received = splitFinal(received)
+	}
 	converted, err := RewriteRows(received, convert)
 	if err != nil {
 		return nil, err

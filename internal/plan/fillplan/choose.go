@@ -214,6 +214,10 @@ func (c *chooser) prefersReplay(o *operator) bool {
 	if len(o.Rows) > 0 && !slices.ContainsFunc(o.Rows, isNotReplayed) {
 		return true
 	}
+	isFilled := func(name string) bool { return !c.keeps(name) }
+	if slices.Contains(c.Recent, o.Name) && !slices.ContainsFunc(o.Rows, isFilled) && len(c.Retimed) == 0 {
+		return false // after a longer retention, a replay would give it windows that the other readers have forgotten
+	}
 	lacksView := func(name string) bool { return c.views[name] == "" }
 	readsViews := !o.ClosesWindows && !slices.ContainsFunc(o.Rows, lacksView)
 	if (o.FromRows == plan.AlwaysFromRows || readsViews) && len(c.Retimed) == 0 {

@@ -79,7 +79,10 @@ func (c *comparison) followers(operator string) (all []string) {
 // ActionRetime is the action of a step that sets the timers of a state again.
 const ActionRetime = "retime"
 
-const meansRetimed = "its rows get new timers; what has stopped waiting does not return, and what is overdue is emitted at once"
+const (
+	meansRetimed  = "its rows get new timers; what has stopped waiting does not return, and what is overdue is emitted at once"
+	meansRetained = "the new retention also applies to the closed windows that it still has"
+)
 
 // MovedTimers is a state that keeps its rows, and gets new timers for them.
 type MovedTimers struct {
@@ -107,7 +110,11 @@ func (r *resolver) moveTimers() {
 		}
 		r.out.Timers = append(r.out.Timers, moved)
 		owner := r.roles.Owner(name)
-		r.step(Step{Action: ActionRetime, Kind: State, Subject: owner, Name: owner, Means: meansRetimed})
+		step := Step{Action: ActionRetime, Kind: State, Subject: owner, Name: owner, Means: meansRetimed}
+		if Forgets(&r.is, owner) {
+			step.Means = meansRetained
+		}
+		r.step(step)
 	}
 }
 

@@ -22,6 +22,28 @@ type Resend struct {
 	// Respelled says that the key of a record may keep its value and get another text, because JSON has a decimal in
 	// quotes. FormerKey and Key are then set too.
 	Respelled bool
+	// Forgets is the result of the function Forgets for its state.
+	Forgets bool
+}
+
+// Forgets reports whether the state of a view or a sink drops the rows of closed windows after their retention.
+func Forgets(d *plan.Definition, name string) bool {
+	copied := d.Companion(name, plan.RoleInputs)
+	if s := sinkWith(d, name); s != nil && !s.Upserts { // its only state is that copy
+		copied = d.State(name)
+	}
+	return copied != nil && copied.Settings != nil // only an updating.Expiry gives a copy settings
+}
+
+// mayLackRows reports whether the destination of a sink can have windows that its old or its new state lacks.
+func (r *resolver) mayLackRows(was, is *plan.QuerySink) bool {
+	return is.State != "" && (Forgets(&r.is, is.State) || was.State != "" && Forgets(&r.was, was.State))
+}
+
+// knowsClosedRows reports whether both states of a sink say which rows are those of closed windows. The others can then
+// be deleted.
+func (r *resolver) knowsClosedRows(was, is *plan.QuerySink) bool {
+	return !is.Upserts && Forgets(&r.was, was.State) && Forgets(&r.is, is.State)
 }
 
 // sinkWith returns the sink whose rows a state holds, or nil.
@@ -85,9 +107,9 @@ func (r *resolver) compareSinks() {
 		case changed && s.State == "":
 			d.Aspect = "its query has changed, and it appends its rows"
 			d.Means = "those that it has written will stay, and the new query will apply only to later input"
-		case changed && (s.Forgets || was.Forgets):
+		case changed && r.mayLackRows(was, &s):
 			d.Aspect = "its query has changed, and its destination has windows that the pipeline may have forgotten"
-			d.Means = "the next batch will write the windows that the pipeline has, and all other rows there will stay"
+			d.Means = "the next batch will write the windows that the pipeline still has, and the others will stay as they are"
 		case changed && was.State == "", !deletable:
 			d.Aspect = "the rows that it has written cannot be deleted, because they were appended, or had another key or other columns"
 			d.Means = "they will stay, and the next batch will write all rows; to avoid that, give the sink a new name and a new destination"
@@ -174,7 +196,7 @@ func (r *resolver) written(s *plan.QuerySink) (columns []state.Column, deletable
 	case was.Destination != s.Destination:
 		return nil, true
 	case was.State == "" || was.Upserts != s.Upserts:
-	case (s.Forgets || was.Forgets) && was.Query != s.Query:
+	case was.Query != s.Query && r.mayLackRows(was, s) && !r.knowsClosedRows(was, s):
 	case s.Upserts: // a delete needs only the key
 		columns, deletable = was.Columns, slices.EqualFunc(stored.Key, is.Key, sameOrWider) || was.Query == s.Query && coversKey(stored.Key, is.Key)
 	case slices.EqualFunc(was.Columns, s.Columns, sameOrWider):
@@ -229,8 +251,8 @@ func (r *resolver) resend() {
 		if !slices.Contains(r.out.Filled, s.State) {
 			continue
 		}
-		resend := Resend{QuerySink: s}
-		if !s.Forgets || !s.Upserts { // otherwise a row that the fill lacks may only have expired
+		resend := Resend{QuerySink: s, Forgets: Forgets(&r.is, s.State)}
+		if !resend.Forgets || !s.Upserts { // otherwise a row that the fill lacks may only have expired
 			resend.Written, _ = r.written(&s)
 		}
 		if was := r.was.State(s.State); s.Upserts && resend.Written != nil && was != nil {

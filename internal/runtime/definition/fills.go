@@ -81,12 +81,7 @@ func (c *Change) request(r *plandiff.Resolution, d plandiff.Decisions) fillplan.
 // needsOnlyRetained reports whether an operator belongs to fillplan.Request.Recent. A view that has kept all its windows
 // so far does not, because it may have their only copy. The destination of a sink keeps them in any case.
 func (c *Change) needsOnlyRetained(is *plan.Definition, o plan.FillOperator) bool {
-	if !o.Forgets {
-		return false
-	}
-	copied := c.Was.Companion(o.Name, plan.RoleInputs)
-	hasForgotten := copied != nil && copied.Settings != nil // only an updating.Expiry gives a copy settings
-	return hasForgotten || is.Roles.Is(o.Name, plan.RoleSink) || !Holds(c.Stored)(o.Name)
+	return o.Forgets && (plandiff.Forgets(&c.Was, o.Name) || is.Roles.Is(o.Name, plan.RoleSink) || !Holds(c.Stored)(o.Name))
 }
 
 // hasRows returns fillplan.Request.HasRows.

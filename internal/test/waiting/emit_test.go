@@ -261,3 +261,40 @@ func (e windowedEdit) sink(w windowed) map[group]int64 {
 	e.check(rows.Err())
 	return all
 }
+
+// Replaying the input under the longer retention would bring the forgotten windows back.
+func TestANewReaderHasTheWindowsOfItsView(t *testing.T) {
+	e := windowedEdit{site: newSite(t), rounds: drawRounds(rand.New(rand.NewPCG(1, 1)), "sql")}
+	w := windowed{Shape: "tumble", Emit: "updates", Expires: true, Factor: 1, NoSink: true}
+	e.name, e.text = "billing.sql", w.sql()
+	e.readRound(w, 0)
+	e.readRound(w, 1)
+	w.Expires = false
+	e.text = w.sql()
+	e.readRound(w, 2)
+	w.Expires = true
+	const reader = "CREATE MATERIALIZED VIEW reader AS SELECT * FROM totals;"
+	e.check(e.migrate(e.text + reader))
+	e.expect("the reader", e.query("TABLE reader"), e.query("TABLE totals")...)
+
+	// It has also learnt which of them are closed.
+	e.text = w.sql() + reader
+	e.readRound(w, 3)
+	e.expect("the reader", e.query("TABLE reader"), e.query("TABLE totals")...)
+}
+
+func TestAnEditedLogOfOpenWindowsKeepsClosedOnes(t *testing.T) {
+	version := func(having string) string {
+		return sqlSources + `CREATE MATERIALIZED VIEW paid AS SELECT count(*) n FROM payments;
+			CREATE TABLE results WITH (connector = 'file', dir = 'results', changes.op = 'op', emit = 'updates') AS
+			SELECT k, sum(id) AS total FROM invoices, tumble(at, interval '1 hour') WHERE k <> 'tick' GROUP BY k, window_start ` + having
+	}
+	s := newSite(t)
+	s.name, s.text = "billing.sql", version("")
+	s.bill([]event{{1, "a", minute(0)}, {2, "a", minute(70)}, {5, "b", minute(71)}}, nil, 80)
+	s.refuses(s.migrate(version("HAVING sum(id) > 2")), "may have forgotten")
+	s.check(s.migrate(s.text, "--accept"))
+	s.bill([]event{{6, "b", minute(90)}}, nil, 200)
+	s.expect("the log", s.written("results", "op", "k", "total"),
+		"insert a 1", "insert a 2", "insert b 5", "delete a 2", "delete b 5", "insert b 11")
+}
