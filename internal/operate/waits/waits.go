@@ -83,6 +83,7 @@ func Read(ctx context.Context, p *plan.Plan, snap *pebblestate.Snapshot, sources
 		var found []Wait
 		switch rows := e.Rows(); {
 		case e.HasTimeWindows() && rows.Emit&plan.EmitCloses == 0: // nothing happens when they close
+		case e.HasTimeWindows() && p.InSQL && rows.Emit&plan.EmitUpdates != 0: // its readers have the open windows
 		case e.HasTimeWindows() && rows.Schema.Window != nil:
 			if open, has := windows[rows.Schema.Name]; has {
 				found = []Wait{{Item: "open window", Count: open.Count, Due: time.Unix(0, open.FirstEnd).UTC(), Exact: true}}
