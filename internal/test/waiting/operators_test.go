@@ -24,7 +24,7 @@ type settings struct {
 	IsTable        bool // the rows that expire are those of a table, not of an aggregate
 	HidesRanks     bool // the results of a ranking lack their ranks
 	ShowsOpen      bool // windows in SQL have emit = 'updates'
-	KeepsValues    bool // they use sum(DISTINCT id), which equals their sum
+	KeepsValues    bool // sessions in SQL use sum(DISTINCT id), which equals their sum
 	InOrder        bool // an updater gets its records in the order of their times
 }
 
@@ -234,7 +234,7 @@ func (o *operator) drawIn(r *rand.Rand, language string) variant {
 	v := variant{o, o.draw(r)}
 	if language == "sql" && (o == timeWindows || o == sessions) {
 		v.ShowsOpen = toss(r)
-		v.KeepsValues = rarely(r)
+		v.KeepsValues = rarely(r) && o == sessions // in other windows, it would only replace one aggregate by another
 	}
 	return v
 }
