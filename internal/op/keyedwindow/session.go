@@ -30,6 +30,8 @@ type Session struct {
 	Emit      plan.Emit `edit:"-"`
 	SendLate  bool      `edit:"-"` // late values are emitted instead of rejected
 	DropLate  bool      `edit:"-"` // late values are discarded, because another operator over the same values emits them
+	// UniqueStarts makes a value late that would move the start of an open session to where a closed one may have started.
+	UniqueStarts bool `edit:"-"`
 
 	open    []session // of indexed sessions, only those that the batch needs
 	indexed indexedSessions
@@ -123,7 +125,8 @@ func (o *Session) place(c *plan.KeyContext, old []byte, deltas [][]byte, take fu
 	late := o.late[:0]
 	for _, d := range o.late {
 		o.open = blocks.seek(o.open, o.reach(&d))
-		if from, to := o.touched(d.Time, d.Time); from == to {
+		from, to := o.touched(d.Time, d.Time)
+		if from == to || o.UniqueStarts && d.Time < o.open[from].start {
 			late = append(late, d)
 		} else if err := take(d); err != nil {
 			return err
