@@ -127,10 +127,11 @@ type PartitionTime = watermark.PartitionTime
 //
 //	Source    string
 //	Watermark time.Time        as of the last committed batch; zero if there is none yet
+//	Next      time.Time        what a batch without records would raise it to, given the partitions that are idle
 //	Lateness  time.Duration
 //	Idle      bool             all its partitions are idle
 //	HeldBy    batch.Partition  the partition that holds the watermark; it has no topic if the source has no partition
-//	HeldBack  time.Duration    how much further the watermark would be if HeldBy had reached the latest other partition
+//	HeldBack  time.Duration    how much further the watermark would be if all its partitions had reached the latest
 //	Notice    string           empty unless that is much more than the lateness, or results wait for HeldBy's first record
 type SourceTime = watermark.SourceTime
 

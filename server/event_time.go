@@ -17,7 +17,7 @@ type SourceTime struct {
 	Idle bool `json:"idle"`
 	// HeldBy is the partition that holds the watermark. It is nil if the source has no partition.
 	HeldBy *LedgerPartition `json:"held_by,omitempty"`
-	// HeldBack is how much further the watermark would be if HeldBy had reached the latest of the other partitions.
+	// HeldBack is how much further the watermark would be if all partitions had reached the latest.
 	HeldBack float64 `json:"held_back_seconds"`
 	// Notice is empty unless HeldBy holds the others back by much more than the lateness, or by having no record.
 	Notice string `json:"notice,omitempty"`

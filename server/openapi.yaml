@@ -1184,7 +1184,7 @@ components:
         idle: {type: boolean, description: All its partitions are idle}
         held_by: {$ref: "#/components/schemas/Partition"}
         held_back_seconds:
-          description: How much further the watermark would be if held_by had reached the latest of the other partitions
+          description: How much further the watermark would be if all partitions had reached the latest
           type: number
         notice:
           description: Present if that is over twice the lateness plus a minute, or if results wait for held_by's first record

@@ -19,7 +19,7 @@ func newEventTimeMetrics(desc func(name, help string, variable ...string) *prome
 		holds: desc("partition_holds_watermark",
 			"1 for the partition whose event time decides the watermark of its source.", partition...),
 		heldBack: desc("watermark_held_back_seconds",
-			"How much further the watermark would be if the partition that holds it had caught up with the others.", "source"),
+			"How much further the watermark would be if all partitions had reached the latest event time.", "source"),
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/humanize"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
@@ -22,6 +23,7 @@ const (
 type SourceTime struct {
 	Source    string
 	Watermark time.Time
+	Next      time.Time
 	Lateness  time.Duration
 	Idle      bool
 	HeldBy    batch.Partition
@@ -74,16 +76,17 @@ func StoredOverview(p *plan.Plan, positions []txstate.SavedPosition, last *txsta
 // gets no notice.
 func (t *Times) Overview(p *plan.Plan, idle Idleness, waits []Wait) *Overview {
 	o := &Overview{times: t, idle: idle}
+	next := t.afterEmptyBatch(p, idle.lowestActive(t.Parts))
 	for i, src := range p.Sources {
 		if src.Time == nil {
 			continue
 		}
-		s := SourceTime{Source: src.ID, Watermark: timeOf(t.Marks[i]), Lateness: src.Time.Lateness}
+		s := SourceTime{Source: src.ID, Watermark: timeOf(t.Marks[i]), Next: timeOf(next.Marks[i]), Lateness: src.Time.Lateness}
 		s.HeldBy = t.Holder(src.ID, idle)
 		if s.HeldBy.Topic != "" {
 			s.Idle = idle.IsIdle(s.HeldBy) // an idle partition is the holder only if all are idle
 			if !s.Idle {
-				s.HeldBack, s.Notice = t.skew(p, i, s.HeldBy, waits)
+				s.HeldBack, s.Notice = t.skew(p, i, s.HeldBy, idle, waits)
 			}
 		}
 		o.Sources = append(o.Sources, s)
@@ -100,9 +103,9 @@ func (o *Overview) Of(q batch.Partition) *PartitionTime {
 	return &PartitionTime{Latest: timeOf(o.times.PartTime(q)), Idle: o.idle.IsIdle(q), HoldsWatermark: o.Sources[i].HeldBy == q}
 }
 
-// skew returns how much further a source's watermark would be if its holder had reached the latest of the partitions that
-// it is combined with. That is 0 if the holder has no time yet. The notice is empty unless the holder is worth reporting.
-func (t *Times) skew(p *plan.Plan, source int, holder batch.Partition, waits []Wait) (_ time.Duration, notice string) {
+// skew returns how much further a source's watermark would be if its partitions had reached the latest of those that they
+// are combined with. That is 0 if the holder has no time yet. The notice is empty unless the holder is worth reporting.
+func (t *Times) skew(p *plan.Plan, source int, holder batch.Partition, idle Idleness, waits []Wait) (_ time.Duration, notice string) {
 	ahead, isUsed := t.latestWith(p, source)
 	if ahead == txstate.NoTime {
 		return 0, ""
@@ -126,12 +129,42 @@ func (t *Times) skew(p *plan.Plan, source int, holder batch.Partition, waits []W
 		remark = "The watermark is already " + ShortTime(timeOf(mark)) + ", so earlier rows are late"
 	}
 	behind := max(timeOf(ahead).Sub(reached), 0)
-	if !isUsed || (behind-skewMargin)/skewFactor <= rule.Lateness {
+	if !isUsed || !isFar(behind, rule) {
 		return behind, ""
 	}
+	remark += t.othersBehind(p, source, holder, idle, ahead)
 	return behind, p.Speller().Sprintf("%s holds the watermark back by %s: its event time is %s, while other partitions have "+
 		"reached %s. %s", name, plan.Duration(behind.Round(time.Second)), ShortTime(timeOf(at)),
 		ShortTime(timeOf(ahead)), remark)
+}
+
+// isFar reports whether a partition that is so much behind is worth reporting.
+func isFar(behind time.Duration, rule *plan.EventTime) bool {
+	return (behind-skewMargin)/skewFactor > rule.Lateness
+}
+
+// othersBehind returns a sentence that continues a notice if the holder is not the only partition of its source that is
+// far behind, and otherwise "". The fault may then lie with the partition that has reached the time ahead.
+func (t *Times) othersBehind(p *plan.Plan, source int, holder batch.Partition, idle Idleness, ahead int64) string {
+	var count int64
+	var leaders []batch.Partition
+	for q, at := range t.Parts.all() {
+		isOther := q.Source == holder.Source && q != holder && !idle.IsIdle(q)
+		switch {
+		case at == ahead:
+			leaders = append(leaders, q)
+		case isOther && isFar(timeOf(ahead).Sub(timeOf(at)), p.Sources[source].Time):
+			count++
+		}
+	}
+	if count == 0 {
+		return ""
+	}
+	text := ". " + humanize.Count(count, "more partition is", "more partitions are") + " far behind"
+	if len(leaders) > 0 { // a deleted file may have had the time
+		text += ", so also check the event times of the latest, " + p.NamePartition(slices.MinFunc(leaders, batch.Partition.Compare))
+	}
+	return text
 }
 
 var idleOption = phrase.Option("time.idle").InSQL("idle").InGo("engine.IdleAfter")

@@ -24,9 +24,10 @@ func TestOverviewReportsAPartitionThatIsFarBehind(t *testing.T) {
 		timeSources []int
 		waits       []Wait
 
-		holder   int32
-		heldBack time.Duration
-		notice   string
+		holder        int32
+		heldBack      time.Duration
+		notice        string
+		areBothBehind bool
 	}{
 		{name: "three hours", second: 9 * time.Hour, timeSources: []int{0}, holder: 1, heldBack: 3 * time.Hour, notice: "a/t-1 holds the watermark back by 3h"},
 		{name: "at the threshold", second: noon - 21*time.Minute, timeSources: []int{0}, holder: 1, heldBack: 21 * time.Minute},
@@ -36,7 +37,10 @@ func TestOverviewReportsAPartitionThatIsFarBehind(t *testing.T) {
 		{name: "all idle", second: 9 * time.Hour, peer: 20 * time.Hour, idle: []batch.Partition{part(0), part(1)}, timeSources: []int{0, 1}},
 		{name: "passed while it was idle", second: 9 * time.Hour, mark: noon - lateness - time.Minute, timeSources: []int{0}, holder: 1, heldBack: time.Minute},
 		{name: "passed long ago", second: 9 * time.Hour, mark: 11 * time.Hour, timeSources: []int{0}, holder: 1, heldBack: 50 * time.Minute, notice: "rows are late"},
-		{name: "behind a joined source", second: noon, peer: 14 * time.Hour, timeSources: []int{0, 1}, heldBack: 2 * time.Hour, notice: "a/t-0 holds"},
+		{
+			name: "behind a joined source", second: noon, peer: 14 * time.Hour, timeSources: []int{0, 1},
+			heldBack: 2 * time.Hour, notice: "a/t-0 holds", areBothBehind: true,
+		},
 		{name: "behind an unrelated source", second: noon, peer: 14 * time.Hour, timeSources: []int{0}},
 		{name: "no record", second: none, timeSources: []int{0}, waits: waitUntil(noon - lateness), holder: 1, notice: "no record yet"},
 		{name: "no record, and nothing is due", second: none, timeSources: []int{0}, waits: waitUntil(noon), holder: 1},
@@ -65,9 +69,28 @@ func TestOverviewReportsAPartitionThatIsFarBehind(t *testing.T) {
 			if second.HoldsWatermark != (c.holder == 1) || second.Idle != (c.idle != nil) || second.Latest.IsZero() != (c.second == none) {
 				t.Errorf("partition 1 is %+v", second)
 			}
+			if strings.Contains(s.Notice, "far behind") != c.areBothBehind {
+				t.Errorf("the notice is wrong about further partitions: %s", s.Notice)
+			}
 			if untimed := o.Of(batch.Partition{Source: "c", Topic: "t"}); untimed != nil {
 				t.Errorf("a source without event time has %+v", untimed)
 			}
 		})
+	}
+}
+
+func TestOverviewNamesAPartitionThatIsAloneAhead(t *testing.T) {
+	part := func(n int32) batch.Partition { return batch.Partition{Source: "a", Topic: "t", Number: n} }
+	p := new(plan.Plan)
+	p.Sources = []*plan.Source{{ID: "a", Time: new(plan.EventTime)}}
+	p.Exchanges = []*plan.Exchange{{Kind: &plan.Fold{State: &plan.State{TimeSources: []int{0}}}}}
+	const nine, noon = int64(9 * time.Hour), int64(12 * time.Hour)
+	times := New(p)
+	times.Parts = times.Parts.With(map[batch.Partition]int64{part(0): nine, part(1): nine, part(2): noon, part(3): nine, part(4): nine})
+
+	notice := times.Overview(p, Idleness{Idle: []batch.Partition{part(4)}}, nil).Sources[0].Notice
+	const want = ". 2 more partitions are far behind, so also check the event times of the latest, a/t-2"
+	if !strings.HasSuffix(notice, want) {
+		t.Errorf("the notice is %q, want it to end with %q", notice, want)
 	}
 }

@@ -78,9 +78,12 @@ func (t *Times) Next(p *plan.Plan, b *batch.Batch, seen []int64, legacy plan.Leg
 
 // AllIdle returns the times that a batch without data leaves if all partitions are idle. No watermark can get further
 // without data.
-func (t *Times) AllIdle(p *plan.Plan) *Times {
+func (t *Times) AllIdle(p *plan.Plan) *Times { return t.afterEmptyBatch(p, nil) }
+
+// afterEmptyBatch returns the times that a batch without data leaves. lowest is as for raise.
+func (t *Times) afterEmptyBatch(p *plan.Plan, lowest map[string]int64) *Times {
 	n := &Times{Parts: t.Parts, Marks: slices.Clone(t.Marks), absent: t.absent, timed: t.timedSources(p)}
-	n.Follow(p, n.raise(p, nil))
+	n.Follow(p, n.raise(p, lowest))
 	return n
 }
 
