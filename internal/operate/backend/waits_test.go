@@ -117,6 +117,60 @@ func TestWaitsOfEachStepInSQL(t *testing.T) {
 	}
 }
 
+func TestWaitsOfWindowsOverWindows(t *testing.T) {
+	t.Parallel()
+	const text = `
+CREATE TABLE orders (id text, at timestamptz) WITH (connector = 'file', paths = 'o', format = 'json', event_time = 'at', idle = '24h');
+CREATE VIEW hours AS SELECT window_start AS since, count(*) AS n FROM orders, tumble(at, interval '1 hour') GROUP BY 1;
+CREATE TABLE hourly WITH (connector = 'file', dir = 'hourly') AS SELECT * FROM hours;
+CREATE TABLE shifts WITH (connector = 'file', dir = 'shifts') AS
+  SELECT window_start, sum(n) AS n FROM hours, tumble(since, interval '8 hours') GROUP BY 1;
+`
+	const waits = " (GROUP BY): 1 open window waits for orders/o-0; the next is due at "
+	t.Run("before the first hour has closed", func(t *testing.T) {
+		t.Parallel()
+		startFile(t, "shop.sql", text, map[string]string{"o": event("ann", "09:10")}).awaitWaits(
+			"sink hourly"+waits+"10:00:00Z, and the watermark is 09:10:00Z",
+			"sink shifts"+waits+"10:00:00Z or later, and the watermark is 09:10:00Z",
+		)
+	})
+	t.Run("after it", func(t *testing.T) {
+		t.Parallel()
+		startFile(t, "shop.sql", text, map[string]string{"o": event("ann", "09:10") + event("bob", "10:10")}).awaitWaits(
+			"sink hourly"+waits+"11:00:00Z, and the watermark is 10:10:00Z",
+			"sink shifts"+waits+"16:00:00Z, and the watermark is 10:10:00Z",
+		)
+	})
+}
+
+// No record in a table can close the windows of a stream that looks it up.
+func TestWindowsAfterALookupWaitForTheIdleStream(t *testing.T) {
+	t.Parallel()
+	const text = `
+CREATE TABLE a_rates (id text, at timestamptz) WITH (connector = 'file', paths = 'r', format = 'json', event_time = 'at', idle = '%s');
+CREATE TABLE orders (id text, at timestamptz) WITH (connector = 'file', paths = 'o', format = 'json', event_time = 'at', idle = '50ms');
+CREATE VIEW rated AS SELECT o.id, o.at FROM orders o,
+  LATERAL (SELECT at FROM a_rates r WHERE r.id = o.id AND r.at <= o.at ORDER BY r.at DESC LIMIT 1) r;
+CREATE TABLE hourly WITH (connector = 'file', dir = 'hourly') AS
+  SELECT window_start, count(*) AS n FROM rated, tumble(at, interval '1 hour') GROUP BY 1;
+`
+	for _, c := range []struct{ name, idle, rates string }{
+		{"the table is idle", "50ms", event("ann", "08:00")},
+		{"the table is ahead", "24h", event("ann", "08:00") + event("ann", "12:00")},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			files := map[string]string{"r": c.rates, "o": event("ann", "09:05") + event("ann", "09:10")}
+			w := startFile(t, "shop.sql", fmt.Sprintf(text, c.idle), files)
+			w.await("the window waits for the stream", func() bool {
+				return slices.ContainsFunc(get[server.Waits](w, "waits").Waits, func(wait server.Wait) bool {
+					return wait.Item == "open window" && wait.WaitsFor == "record" && wait.Source == "orders"
+				})
+			})
+		})
+	}
+}
+
 const waitingYAML = `
 pipeline: visits
 sources:

@@ -4,60 +4,16 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/humanize"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
 )
 
 // maxNamed is the most views, and the most sinks, that a message names.
 const maxNamed = 4
-
-// namer finds what the user has declared downstream of an operator.
-type namer struct {
-	plan       *plan.Plan
-	definition func() *plan.Definition
-	downstream func() func(state string) (states, sinks []string)
-}
-
-func newNamer(p *plan.Plan) *namer {
-	n := &namer{plan: p}
-	n.definition = sync.OnceValue(func() *plan.Definition { return new(definition.Of(p)) })
-	n.downstream = sync.OnceValue(func() func(string) ([]string, []string) { return definition.Downstream(p, n.definition()) })
-	return n
-}
-
-// fill sets the names of a wait in an exchange.
-func (n *namer) fill(w *Wait, e *plan.Exchange) {
-	if !n.plan.InSQL {
-		roles := n.definition().Roles
-		owner := roles.Owner(e.OwnState().Schema.Name)
-		w.Views, w.Sinks = n.downstream()(owner)
-		if roles.Is(owner, plan.RoleNamed) {
-			w.Views = slices.Insert(w.Views, 0, owner)
-		}
-		return
-	}
-	outline := n.plan.Outline
-	x := outline.InternalOf(e.Name)
-	if x == nil {
-		return
-	}
-	w.Step = x.Role
-	for _, name := range x.Serves {
-		switch r := outline.Relation(name); {
-		case r.Hidden:
-		case r.Kind == plan.KindSink:
-			w.Sinks = append(w.Sinks, name)
-		default:
-			w.Views = append(w.Views, name)
-		}
-	}
-}
 
 // describe returns Wait.Message.
 func (w *Wait) describe(p *plan.Plan) string {

@@ -28,7 +28,7 @@ const (
 	Clock Cause = "clock"
 	// Match is a matching row on the other side of a join.
 	Match Cause = "match"
-	// Batch is the next batch, because the watermark has reached the result.
+	// Batch is the next batch, because the watermark has reached the result, or will in that batch.
 	Batch Cause = "batch"
 )
 
@@ -73,37 +73,48 @@ func Read(ctx context.Context, p *plan.Plan, snap *pebblestate.Snapshot, sources
 		return nil, err
 	}
 	r := newReader(p, snap)
-	names := newNamer(p)
-	var all []Wait
+	var steps []step
 	for _, e := range p.Exchanges {
 		own := e.OwnState()
 		if own == nil || suspended.Has(own.Schema.Name) {
 			continue
 		}
-		var found []Wait
+		s := step{exchange: e}
 		switch rows := e.Rows(); {
 		case e.HasTimeWindows() && rows.Emit&plan.EmitCloses == 0: // nothing happens when they close
 		case e.HasTimeWindows() && p.InSQL && rows.Emit&plan.EmitUpdates != 0: // its readers have the open windows
 		case e.HasTimeWindows() && rows.Schema.Window != nil:
+			s.delays = true
+			s.isInOrder = true
 			if open, has := windows[rows.Schema.Name]; has {
-				found = []Wait{{Item: "open window", Count: open.Count, Due: time.Unix(0, open.FirstEnd).UTC(), Exact: true}}
+				s.waits = []Wait{{Item: "open window", Count: open.Count, Due: time.Unix(0, open.FirstEnd).UTC(), Exact: true}}
 			}
 		case e.Process() != nil:
-			found = r.waitsOf(ctx, e)
+			s.delays = len(compute.WaitingIn(e.NewOperator())) > 0
+			s.waits = r.waitsOf(ctx, e)
 		}
-		for _, w := range found {
-			names.fill(&w, e)
-			if len(w.Views)+len(w.Sinks) == 0 {
-				continue
-			}
+		steps = append(steps, s)
+	}
+	names := newNamer(p)
+	var all []Wait
+	for _, s := range steps {
+		for _, w := range names.address(s, steps) {
 			if w.Cause != Match {
-				w.findCause(p, own, sources)
+				w.findCause(p, s.exchange.OwnState(), sources)
 			}
 			w.Message = w.describe(p)
 			all = append(all, w)
 		}
 	}
 	return all, ctx.Err()
+}
+
+// step is an exchange with what waits in it.
+type step struct {
+	exchange  *plan.Exchange
+	delays    bool   // it can hold results back for a clock, even if it holds none now
+	isInOrder bool   // all that it still holds is later than all that it has released
+	waits     []Wait // without names and causes
 }
 
 // awaitsOnlyMatches reports whether an operator is an inner join. It emits nothing when its rows stop waiting.
@@ -124,25 +135,15 @@ func (w *Wait) findCause(p *plan.Plan, st *plan.State, sources []watermark.Sourc
 	if len(own) == 0 {
 		return
 	}
-	awaited := earliest(own)
-	if !w.Due.IsZero() && !awaited.Watermark.IsZero() && !awaited.Watermark.Before(w.Due) {
+	behind := without(own, func(s watermark.SourceTime) bool { return !w.Due.IsZero() && !s.Next.Before(w.Due) })
+	if len(behind) == 0 {
+		lowest := slices.MinFunc(own, func(a, b watermark.SourceTime) int { return a.Watermark.Compare(b.Watermark) })
 		w.Cause = Batch
-		w.HeldBy = batch.Partition{Source: awaited.Source}
-		w.Watermark = awaited.Watermark
+		w.HeldBy = batch.Partition{Source: lowest.Source}
+		w.Watermark = lowest.Watermark
 		return
 	}
-	// Idle sources follow the others, and an idle table follows its readers.
-	active := withoutIdle(own)
-	if len(active) == 0 && st.AsOf != nil {
-		readers := timesOf(p, st.AsOf.Readers, sources)
-		active = withoutIdle(readers)
-		if len(readers) > 0 {
-			awaited = earliest(readers)
-		}
-	}
-	if len(active) > 0 {
-		awaited = earliest(active)
-	}
+	awaited := awaitedOf(p, st, behind, sources)
 	w.HeldBy = awaited.HeldBy
 	w.Watermark = awaited.Watermark
 	if !awaited.Idle {
@@ -150,27 +151,58 @@ func (w *Wait) findCause(p *plan.Plan, st *plan.State, sources []watermark.Sourc
 	}
 	w.HeldBy = batch.Partition{Source: awaited.Source}
 	w.Cause = Record
-	advances := func(s *plan.Source) bool { return s.ID == awaited.Source && watermark.Advances(s) }
-	if slices.ContainsFunc(p.Sources, advances) && !awaited.Watermark.IsZero() {
+	if advances(p, awaited) {
 		w.Cause = Clock
 	}
 }
 
-// timesOf selects the sources with the given indices in the plan.
-func timesOf(p *plan.Plan, indices []int, sources []watermark.SourceTime) (selected []watermark.SourceTime) {
-	for _, s := range sources {
-		if slices.ContainsFunc(indices, func(i int) bool { return p.Sources[i].ID == s.Source }) {
-			selected = append(selected, s)
-		}
+// awaitedOf returns the source that must move first for the state st to release a result. behind lists those of its
+// sources that have not reached the result, and is not empty.
+func awaitedOf(p *plan.Plan, st *plan.State, behind, sources []watermark.SourceTime) watermark.SourceTime {
+	isIdle := func(s watermark.SourceTime) bool { return s.Idle }
+	if active := without(behind, isIdle); len(active) > 0 { // idle sources follow the others
+		return earliest(active)
 	}
-	return selected
+	// An idle table follows its readers, but they do not follow it.
+	candidates := without(behind, func(s watermark.SourceTime) bool { return isAmong(p, st.LookedUp, s) })
+	if st.AsOf != nil {
+		candidates = timesOf(p, st.AsOf.Readers, sources)
+	}
+	if len(candidates) == 0 {
+		candidates = behind
+	}
+	if active := without(candidates, isIdle); len(active) > 0 {
+		return earliest(active)
+	}
+	// The clock is enough only if it advances all of them.
+	if stuck := without(candidates, func(s watermark.SourceTime) bool { return advances(p, s) }); len(stuck) > 0 {
+		return earliest(stuck)
+	}
+	return earliest(candidates)
 }
 
-func withoutIdle(sources []watermark.SourceTime) []watermark.SourceTime {
-	return slices.DeleteFunc(slices.Clone(sources), func(s watermark.SourceTime) bool { return s.Idle })
+// advances reports whether the clock raises the watermark of a source while that is idle.
+func advances(p *plan.Plan, s watermark.SourceTime) bool {
+	hasOption := func(src *plan.Source) bool { return src.ID == s.Source && watermark.Advances(src) }
+	return !s.Watermark.IsZero() && slices.ContainsFunc(p.Sources, hasOption)
 }
 
-// earliest returns the source with the lowest watermark. One without a watermark comes first.
+// timesOf selects the sources with the given indices in the plan.
+func timesOf(p *plan.Plan, indices []int, sources []watermark.SourceTime) []watermark.SourceTime {
+	return without(sources, func(s watermark.SourceTime) bool { return !isAmong(p, indices, s) })
+}
+
+// isAmong reports whether a source has one of the given indices in the plan.
+func isAmong(p *plan.Plan, indices []int, s watermark.SourceTime) bool {
+	return slices.ContainsFunc(indices, func(i int) bool { return p.Sources[i].ID == s.Source })
+}
+
+// without returns a copy of a list that lacks the elements for which drop is true.
+func without[T any](list []T, drop func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(list), drop)
+}
+
+// earliest returns the source whose watermark will be the lowest. One without a watermark comes first.
 func earliest(sources []watermark.SourceTime) watermark.SourceTime {
-	return slices.MinFunc(sources, func(a, b watermark.SourceTime) int { return a.Watermark.Compare(b.Watermark) })
+	return slices.MinFunc(sources, func(a, b watermark.SourceTime) int { return a.Next.Compare(b.Next) })
 }
