@@ -263,13 +263,20 @@ func (c *Client) send(req *http.Request) (*http.Response, error) {
 		if strings.Contains(string(body), "to an HTTPS server") { // the reply of package net/http
 			status += " (the server expects https)"
 		}
-		return nil, fmt.Errorf("server: %s %s: %s", req.Method, req.URL.RequestURI(), status)
+		err = fmt.Errorf("server: %s %s: %s", req.Method, req.URL.RequestURI(), status)
+		if resp.StatusCode == http.StatusNotFound {
+			err = unknownRouteError{err}
+		}
+		return nil, err
 	}
 	if resp.StatusCode == http.StatusNotFound {
 		return nil, NotFound(f.Error.Err())
 	}
 	return nil, f.Error.Err()
 }
+
+// unknownRouteError is the answer of a server that lacks a route, such as a daemon of an earlier release.
+type unknownRouteError struct{ error }
 
 func cutOff(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
@@ -66,8 +67,12 @@ type Wait struct {
 
 func waits(ctx context.Context, r WaitReporter, _ *params) (any, error) { return r.Waits(ctx) }
 
-// Waits returns the results that wait, with what they wait for.
+// Waits returns the results that wait, with what they wait for. The error matches ErrNotFound if the daemon is of a
+// release that does not report them.
 func (c *Client) Waits(ctx context.Context) (all Waits, err error) {
 	err = c.getJSON(ctx, "/api/v1/waits", &all)
+	if errors.As(err, new(unknownRouteError)) {
+		err = NotFound(err)
+	}
 	return all, err
 }

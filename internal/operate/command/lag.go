@@ -75,7 +75,7 @@ func remoteLag(ctx context.Context, w io.Writer, client *server.Client, format s
 	if err := printLag(w, lags, st.Databases, true, format, time.Now()); err != nil || format != FormatTable {
 		return err
 	}
-	waits, unread := waitsOf(ctx, client)
+	waits, unread := client.Waits(ctx)
 	printWaits(w, st.EventTimes, waits, unread)
 	return nil
 }

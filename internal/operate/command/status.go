@@ -66,7 +66,7 @@ func (a *app) printReport(ctx context.Context, client *server.Client, st *server
 	}
 	operators, unavailable := client.Operators(ctx)
 	disk := diskUsageOf(ctx, client)
-	waits, unread := waitsOf(ctx, client)
+	waits, unread := client.Waits(ctx)
 	if format == FormatJSON {
 		enc := json.NewEncoder(w)
 		enc.SetIndent("", "  ")

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -45,17 +44,8 @@ func eventTimeValues(t *server.PartitionTime) []value.Value {
 	return []value.Value{latest, value.BoolOf(t.Idle), value.BoolOf(t.HoldsWatermark)}
 }
 
-// waitsOf asks a daemon which results wait. A daemon of an earlier release has no answer, which is not an error.
-func waitsOf(ctx context.Context, client *server.Client) (server.Waits, error) {
-	all, err := client.Waits(ctx)
-	if errors.Is(err, server.ErrNotFound) {
-		return all, nil
-	}
-	return all, err
-}
-
 // printWaits prints the notices of the sources and the results that wait, or the error with which reading those has
-// failed.
+// failed. A daemon of an earlier release has no answer, which is not worth a line.
 func printWaits(w io.Writer, sources []server.SourceTime, all server.Waits, unavailable error) {
 	w = safetext.NewWriter(w)
 	for _, s := range sources {
@@ -63,7 +53,7 @@ func printWaits(w io.Writer, sources []server.SourceTime, all server.Waits, unav
 			fmt.Fprintf(w, "notice: %s\n", s.Notice)
 		}
 	}
-	if unavailable != nil {
+	if unavailable != nil && !errors.Is(unavailable, server.ErrNotFound) {
 		fmt.Fprintf(w, "waiting results are not shown: %v\n", unavailable)
 	}
 	for i, wait := range all.Waits {
