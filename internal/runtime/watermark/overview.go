@@ -129,23 +129,18 @@ func (t *Times) skew(p *plan.Plan, source int, holder batch.Partition, idle Idle
 		remark = "The watermark is already " + ShortTime(timeOf(mark)) + ", so earlier rows are late"
 	}
 	behind := max(timeOf(ahead).Sub(reached), 0)
-	if !isUsed || !isFar(behind, rule) {
+	if !isUsed || (behind-skewMargin)/skewFactor <= rule.Lateness {
 		return behind, ""
 	}
-	remark += t.othersBehind(p, source, holder, idle, ahead)
+	remark += t.othersBehind(p, holder, idle, ahead, behind)
 	return behind, p.Speller().Sprintf("%s holds the watermark back by %s: its event time is %s, while other partitions have "+
 		"reached %s. %s", name, plan.Duration(behind.Round(time.Second)), ShortTime(timeOf(at)),
 		ShortTime(timeOf(ahead)), remark)
 }
 
-// isFar reports whether a partition that is so much behind is worth reporting.
-func isFar(behind time.Duration, rule *plan.EventTime) bool {
-	return (behind-skewMargin)/skewFactor > rule.Lateness
-}
-
-// othersBehind returns a sentence that continues a notice if the holder is not the only partition of its source that is
-// far behind, and otherwise "". The fault may then lie with the partition that has reached the time ahead.
-func (t *Times) othersBehind(p *plan.Plan, source int, holder batch.Partition, idle Idleness, ahead int64) string {
+// othersBehind returns a sentence that continues a notice if further partitions of the holder's source are at least half
+// as far behind, and otherwise "". The fault may then lie with the partition that has reached the time ahead.
+func (t *Times) othersBehind(p *plan.Plan, holder batch.Partition, idle Idleness, ahead int64, behind time.Duration) string {
 	var count int64
 	var leaders []batch.Partition
 	for q, at := range t.Parts.all() {
@@ -153,7 +148,7 @@ func (t *Times) othersBehind(p *plan.Plan, source int, holder batch.Partition, i
 		switch {
 		case at == ahead:
 			leaders = append(leaders, q)
-		case isOther && isFar(timeOf(ahead).Sub(timeOf(at)), p.Sources[source].Time):
+		case isOther && timeOf(ahead).Sub(timeOf(at)) >= behind/2:
 			count++
 		}
 	}

@@ -86,7 +86,9 @@ func TestOverviewNamesAPartitionThatIsAloneAhead(t *testing.T) {
 	p.Exchanges = []*plan.Exchange{{Kind: &plan.Fold{State: &plan.State{TimeSources: []int{0}}}}}
 	const nine, noon = int64(9 * time.Hour), int64(12 * time.Hour)
 	times := New(p)
-	times.Parts = times.Parts.With(map[batch.Partition]int64{part(0): nine, part(1): nine, part(2): noon, part(3): nine, part(4): nine})
+	times.Parts = times.Parts.With(map[batch.Partition]int64{
+		part(0): nine, part(1): nine, part(2): noon, part(3): nine, part(4): nine, part(5): noon - int64(5*time.Minute),
+	})
 
 	notice := times.Overview(p, Idleness{Idle: []batch.Partition{part(4)}}, nil).Sources[0].Notice
 	const want = ". 2 more partitions are far behind, so also check the event times of the latest, a/t-2"
