@@ -2,9 +2,12 @@ package migrate
 
 import (
 	"bytes"
+	"iter"
+	"slices"
 
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -53,27 +56,100 @@ func (f *switchRows) obsoleteKey(r Resend, name string, old pebblestate.Row) (ke
 	return key, key != nil, err
 }
 
-// oldValue returns the value that a filled row has had, or nil.
-func (f *switchRows) oldValue(r Resend, oldName string, row pebblestate.Row) ([]byte, error) {
-	if r.FormerKey == nil {
-		old, _, err := f.was.Get(f.ctx, oldName, row.Key)
-		return old, err
+// The old values of a sink's filled rows are read together, because each read is a round trip if the slots of a cluster
+// hold them. These limit one such read.
+const (
+	lookupRows  = 4096
+	lookupBytes = 4 << 20
+)
+
+// resentRow is a filled row, and the key that it may have had.
+type resentRow struct {
+	pebblestate.Row
+	formerKey []byte
+}
+
+// resentPieces yields the filled rows in pieces, each sorted by the former keys.
+func (r Resend) resentPieces(filled rows) iter.Seq2[[]resentRow, error] {
+	return func(yield func([]resentRow, error) bool) {
+		var piece []resentRow
+		size := 0
+		flush := func() bool {
+			full := piece
+			piece, size = nil, 0
+			slices.SortStableFunc(full, func(a, b resentRow) int { return bytes.Compare(a.formerKey, b.formerKey) })
+			return yield(full, nil)
+		}
+		for row, err := range filled {
+			next := resentRow{Row: row, formerKey: row.Key}
+			if err == nil && r.FormerKey != nil {
+				next.formerKey, err = r.FormerKey(row.Value)
+			}
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			piece = append(piece, next)
+			size += len(row.Key) + len(row.Value)
+			if isFull := len(piece) == lookupRows || size >= lookupBytes; isFull && !flush() {
+				return
+			}
+		}
+		flush()
 	}
-	former, err := r.FormerKey(row.Value)
-	if err != nil {
+}
+
+// mergedPiece yields the rows of a piece, each merged with the value that it has had in the stored state oldName.
+func (f *switchRows) mergedPiece(r Resend, oldName string, piece []resentRow) rows {
+	return func(yield func(pebblestate.Row, error) bool) {
+		var keys [][]byte
+		for _, row := range piece {
+			keys = append(keys, row.formerKey)
+		}
+		rest := piece
+		for old, err := range query.GetMany(f.ctx, f.was, oldName, slices.CompactFunc(keys, bytes.Equal)) {
+			if err != nil {
+				yield(pebblestate.Row{}, err)
+				return
+			}
+			for ; len(rest) > 0 && bytes.Compare(rest[0].formerKey, old.Key) <= 0; rest = rest[1:] {
+				var was []byte
+				if bytes.Equal(rest[0].formerKey, old.Key) {
+					was = old.Value
+				}
+				if !yield(r.mergedRow(was, rest[0].Row)) {
+					return
+				}
+			}
+		}
+		for _, row := range rest {
+			if !yield(r.mergedRow(nil, row.Row)) {
+				return
+			}
+		}
+	}
+}
+
+// mergedRow merges a filled row with the value of its former key, which may be nil.
+func (r Resend) mergedRow(was []byte, row pebblestate.Row) (_ pebblestate.Row, err error) {
+	if was, err = r.ownValue(was, row); err == nil {
+		row.Value, err = r.Merge(was, row.Value)
+	}
+	return row, err
+}
+
+// ownValue returns the value of a filled row's former key, or nil if that belonged to another row.
+func (r Resend) ownValue(was []byte, row pebblestate.Row) ([]byte, error) {
+	if r.FormerKey == nil || was == nil {
+		return was, nil
+	}
+	if key, err := r.NewKey(was); err != nil || !bytes.Equal(key, row.Key) {
 		return nil, err
 	}
-	old, _, err := f.was.Get(f.ctx, oldName, former)
-	if err != nil {
+	if key, err := r.respelled(was, row.Value); err != nil || key != nil {
 		return nil, err
 	}
-	if key, err := r.NewKey(old); err != nil || !bytes.Equal(key, row.Key) { // then it was another row
-		return nil, err
-	}
-	if key, err := r.respelled(old, row.Value); err != nil || key != nil {
-		return nil, err
-	}
-	return old, nil
+	return was, nil
 }
 
 // filledRows yields the rows that a filled state gets.
@@ -86,26 +162,24 @@ func (f *switchRows) filledRows(name string) rows {
 
 // merged yields the new keys of a state, and then those that only the old one has.
 func (f *switchRows) merged(r Resend, name string) rows {
-	was := f.was
-	is := f.from(name)
+	filled := f.scan(f.from(name), name)
+	if !r.Deletes {
+		return mapped(filled, func(row pebblestate.Row) (pebblestate.Row, error) { return r.mergedRow(nil, row) })
+	}
 	oldName := f.oldName(name)
 	return func(yield func(pebblestate.Row, error) bool) {
-		for row, err := range f.scan(is, name) {
-			var old []byte
-			if err == nil && r.Deletes {
-				old, err = f.oldValue(r, oldName, row)
-			}
-			if err == nil {
-				row.Value, err = r.Merge(old, row.Value)
-			}
-			if !yield(row, err) {
+		for piece, err := range r.resentPieces(filled) {
+			if err != nil {
+				yield(pebblestate.Row{}, err)
 				return
 			}
+			for row, err := range f.mergedPiece(r, oldName, piece) {
+				if !yield(row, err) {
+					return
+				}
+			}
 		}
-		if !r.Deletes {
-			return
-		}
-		for row, err := range f.scan(was, oldName) {
+		for row, err := range f.scan(f.was, oldName) {
 			obsolete := false
 			if err == nil {
 				row.Key, obsolete, err = f.obsoleteKey(r, name, row)
