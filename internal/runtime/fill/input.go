@@ -252,14 +252,16 @@ func readAll(ctx context.Context, snap *pebblestate.Snapshot, name string, take 
 
 // readWindows passes the rows of Input.Windows to take as inserts.
 func readWindows(ctx context.Context, snap *pebblestate.Snapshot, in *Input, take takeChange) error {
-	for _, w := range in.Windows {
-		for row, err := range snap.Scan(ctx, in.State, w.Start, enc.PrefixEnd(w.Start)) {
-			if err == nil {
-				err = take(row.Key, nil, row.Value)
-			}
-			if err != nil {
-				return err
-			}
+	spans := make([]query.Span, len(in.Windows))
+	for i, w := range in.Windows {
+		spans[i] = query.Span{From: w.Start, To: enc.PrefixEnd(w.Start)}
+	}
+	for row, err := range query.ScanMany(ctx, snap, in.State, spans) {
+		if err == nil {
+			err = take(row.Key, nil, row.Value)
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return nil

@@ -33,6 +33,22 @@ func GetMany(ctx context.Context, snap *pebblestate.Snapshot, name string, keys 
 	}
 }
 
+// ScanMany iterates over the rows in one span after another.
+func ScanMany(ctx context.Context, snap *pebblestate.Snapshot, name string, spans []Span) iter.Seq2[pebblestate.Row, error] {
+	if pebblestate.InSlots(snap, name) {
+		return ReadSlots(ctx, snap, SlotReadOf(name, spans))
+	}
+	return func(yield func(pebblestate.Row, error) bool) {
+		for _, span := range spans {
+			for row, err := range snap.Scan(ctx, name, span.From, span.To) {
+				if !yield(row, err) || err != nil {
+					return
+				}
+			}
+		}
+	}
+}
+
 // ReadSlots iterates over some rows of a state that is pebblestate.InSlots.
 func ReadSlots(ctx context.Context, snap *pebblestate.Snapshot, read stageport.SlotRead) iter.Seq2[pebblestate.Row, error] {
 	return func(yield func(pebblestate.Row, error) bool) {
