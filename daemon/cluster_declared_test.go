@@ -2,6 +2,8 @@ package daemon_test
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -77,6 +79,29 @@ func TestDeclaredChangesInYAMLLeaveTheRowsInTheSlots(t *testing.T) {
 	alone := e2e.NewJob(t, b, oneProcess.Replace(head)+counts+"\n")
 	alone.Must(0, "savepoint", "restore", slices.Max(names))
 	alone.Holds("counts", "a,1", "b,1")
+}
+
+func TestAChangeWhoseSavepointFailsLeavesTheRowsInTheSlots(t *testing.T) {
+	t.Parallel()
+	const counts = "  counts: {from: in, steps: [{group_by: value}, {aggregate: {n: count()}}]}"
+	b := e2e.FakeBrokers(t)
+	b.Topic("t", 1)
+	b.Produce("t", "a", "b", "a")
+	withPlace := func(dir string) string { return strings.Replace(editedWords, "PLACE", "file://"+dir, 1) }
+	j := e2e.NewJob(t, b, withPlace(t.TempDir())+e2e.Lines(counts))
+	old := startWorker(j, "old")
+	old.AwaitRows("a,2", "b,1")
+
+	file := filepath.Join(t.TempDir(), "file")
+	if err := os.WriteFile(file, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	j.Rewrite(b, withPlace(filepath.Join(file, "dir"))+e2e.Lines(counts, "migration: {name: reset, start_empty: counts}"))
+	refused := startWorker(j, "refused")
+	refused.AwaitStop(batch.CodeConfiguration)
+	j.Lacks(refused.Log.String(), gathersAll) // the old version would have to distribute them again
+	b.Produce("t", "b")
+	old.AwaitRows("a,2", "b,2")
 }
 
 func TestAStateIsAddedInGoWhileTheRowsStayInTheSlots(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/stageport"
 	"github.com/tridentd/tridentd/pebblestate/internal/cache"
 	"github.com/tridentd/tridentd/state"
 )
@@ -124,7 +125,7 @@ func (db *DB) Place(ctx context.Context, p Placement) error {
 // refuse returns the error for an operation that is impossible while the slots hold the rows.
 func (p *Placement) refuse(op, consequence string) error {
 	return batch.NewError(batch.Permanent, batch.CodeConfiguration, op,
-		fmt.Errorf("the store's rows are in the %d slots of a cluster, so %s", p.Slots, consequence), remedyWhole)
+		&stageport.InSlotsError{Slots: p.Slots, Consequence: consequence}, remedyWhole)
 }
 
 func deleteRows(b *pebble.Batch, t *table) error {

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/stageport"
 	"github.com/tridentd/tridentd/internal/runtime/cluster"
 	"github.com/tridentd/tridentd/internal/runtime/decide"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
@@ -51,10 +52,10 @@ func (t *term) withRows(ctx context.Context, db *pebblestate.DB, adapt func(migr
 	return adapt(nil)
 }
 
-// mayPassWhenWhole reports whether a change may have been refused only because the rows are in the slots. The code is
-// that with which the store refuses the reads that slots cannot answer.
+// mayPassWhenWhole reports whether a change may have been refused only because the rows are in the slots.
 func mayPassWhenWhole(err error) bool {
-	return errors.Is(err, migrate.ErrNeedsAllRows) || batch.CodeOf(err) == batch.CodeConfiguration
+	_, storeRefuses := errors.AsType[*stageport.InSlotsError](err)
+	return storeRefuses || errors.Is(err, migrate.ErrNeedsAllRows)
 }
 
 // withSlots claims an epoch, and calls adapt while a master of that epoch drives the slots.
