@@ -16,7 +16,7 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// slotRows is a pebblestate.Remote with one state, whose rows are all in the first shard. It counts the reads of keys.
+// slotRows is a pebblestate.Remote with one state, whose rows are all in the first shard. It counts its reads.
 type slotRows struct {
 	pebblestate.Remote
 	values map[string]string
@@ -25,6 +25,7 @@ type slotRows struct {
 
 func (s *slotRows) Scan(_ context.Context, _ pebblestate.Point, _ string, shard int, _, _ []byte) iter.Seq2[pebblestate.Row, error] {
 	return func(yield func(pebblestate.Row, error) bool) {
+		s.reads++
 		if shard > 0 {
 			return
 		}
@@ -56,7 +57,10 @@ func TestAChangedSinkReadsItsOldRowsFromTheSlotsTogether(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	const keys, pieces = 3 * lookupRows, 2
+	const (
+		keys  = 3 * lookupRows
+		reads = 3 // two pieces of new rows, and one scan for the removed ones
+	)
 	ctx := t.Context()
 	sink := state.Schema{Name: "s", Kind: "opaque"}
 	slots := &slotRows{values: map[string]string{}}
@@ -107,7 +111,7 @@ func TestAChangedSinkReadsItsOldRowsFromTheSlotsTogether(t *testing.T) {
 	if !maps.Equal(got, want) {
 		t.Errorf("the %d merged rows differ from the %d expected ones", len(got), len(want))
 	}
-	if slots.reads != pieces {
-		t.Errorf("the old values take %d reads, want %d", slots.reads, pieces)
+	if slots.reads != reads {
+		t.Errorf("the old values take %d reads, want %d", slots.reads, reads)
 	}
 }

@@ -124,8 +124,11 @@ func (f *switchRows) put(put pebblestate.PutWrite) error {
 	return nil
 }
 
-// scan yields the rows of a state in the order in which they are stored.
+// scan yields the rows of a state in the order that is cheapest to read.
 func (f *switchRows) scan(snap *pebblestate.Snapshot, name string) rows {
+	if pebblestate.InSlots(snap, name) { // each shard would cost a request to every slot
+		return snap.Scan(f.ctx, name, nil, nil)
+	}
 	var shards []rows
 	for shard := range snap.Shards() {
 		shards = append(shards, snap.ScanShard(f.ctx, name, shard, nil, nil))
