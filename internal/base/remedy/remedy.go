@@ -121,7 +121,7 @@ func (t *Truncation) At(p batch.Partition, next int64) *batch.Error {
 
 var (
 	// Late is the remedy for rows that arrive behind the watermark.
-	Late = phrase.Of("if records can be this far out of order, raise %s; to count the rejected ones too, then %s",
+	Late = phrase.Of("if records can be this far out of order, raise %s; to add the rejected ones to the stored results, then %s",
 		timeOption("lateness", "the lateness of EventTime"), Migrate(cmdline.RebuildAll))
 	// BeforeHistory is the remedy for an as-of lookup of a time whose versions the table no longer has.
 	BeforeHistory = phrase.Of("to keep older versions from now on, raise the table's %s", phrase.Option("history").InGo("History"))
