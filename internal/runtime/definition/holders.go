@@ -158,7 +158,7 @@ func (c *Change) StoredHolders(now []plan.Holder, r *plandiff.Resolution) []plan
 			}
 			all = append(all, h)
 		case c.mayHaveHeld(was) && !r.Keeps(name):
-			all = append(all, c.removedHolder(was))
+			all = append(all, c.removedHolder(was, r))
 		}
 	}
 	return all
@@ -198,13 +198,17 @@ func (c *Change) mayHaveHeld(was *plan.StateDefinition) bool {
 	name := was.Schema.Name
 	has := func(role plan.Role) bool { return c.Was.Companion(name, role) != nil }
 	hasWindows := was.Schema.Window != nil && c.Was.Roles.Is(name, plan.RoleNamed) || has(plan.RoleOpen)
-	return hasWindows || has(plan.RoleTimers) || c.Was.Roles.Is(name, plan.RoleJoin)
+	mayBeOver := was.Schema.Kind == "opaque" && has(plan.RoleIndex)
+	return hasWindows || mayBeOver || has(plan.RoleTimers) || c.Was.Roles.Is(name, plan.RoleJoin)
 }
 
 // removedHolder describes an operator in YAML or Go that the change removes or replaces. It may have fed any sink that is
-// not known to lack one of its sources.
-func (c *Change) removedHolder(was *plan.StateDefinition) plan.Holder {
+// not known to lack one of its sources, and any state of those sources whose steps have changed.
+func (c *Change) removedHolder(was *plan.StateDefinition, r *plandiff.Resolution) plan.Holder {
 	h := plan.Holder{State: was.Schema.Name, Item: "waiting row"}
+	if !c.Was.Roles.Is(h.State, plan.RoleJoin) { // so that no join counts as its replacement
+		h.Timing = "unknown"
+	}
 	h.IsUntimed = c.Was.Companion(h.State, plan.RoleOpen) != nil // it may have had count windows
 	for _, f := range c.Was.Flows {
 		kind, name := plan.SubjectOf(f)
@@ -212,10 +216,21 @@ func (c *Change) removedHolder(was *plan.StateDefinition) plan.Holder {
 			h.Sinks = append(h.Sinks, name)
 		}
 	}
-	for _, s := range c.Was.States {
-		if s.Schema.Name != h.State && c.Was.Lineage([]string{s.Schema.Name})[h.State] {
-			h.States = append(h.States, s.Schema.Name)
+	for i := range c.Was.States {
+		s := &c.Was.States[i]
+		name := s.Schema.Name
+		// A stored definition records the joins before a state, but not the windows whose results it reads.
+		mayFollow := c.Was.Roles.Is(name, plan.RoleNamed) && includes(plan.SourcesOf(s.Paths), plan.SourcesOf(was.Paths)) &&
+			hasOtherSteps(s, c.Is.State(r.NewName(name)))
+		if name != h.State && (mayFollow || c.Was.Lineage([]string{name})[h.State]) {
+			h.States = append(h.States, name)
 		}
 	}
 	return h
+}
+
+// hasOtherSteps reports whether a state remains, and gets its rows through other steps than before.
+func hasOtherSteps(was, is *plan.StateDefinition) bool {
+	same := func(a, b plan.Path) bool { return slices.Equal(a.Steps, b.Steps) }
+	return is != nil && !slices.EqualFunc(was.Paths, is.Paths, same)
 }

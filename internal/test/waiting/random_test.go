@@ -57,7 +57,6 @@ func drawTrial(seed uint64) *trial {
 	r := rand.New(rand.NewPCG(seed, 0))
 	tr := &trial{language: languages[seed%uint64(len(languages))], expired: r.IntN(roundsBefore + 1), isReleased: rarely(r)}
 	tr.was, tr.is = drawEdit(r, tr.language)
-	// The upgrade notes ask for one run of this release before an operator is removed.
 	tr.flags = strings.Fields(oneOf(r, "", "", "--accept", "--accept", "--rebuild all", "--accept --rebuild totals"))
 	tr.rounds = drawRounds(r, tr.language)
 	return tr

@@ -275,3 +275,15 @@ func TestRemovingOpenWindowsBeforeASinkIsALoss(t *testing.T) {
 		s.refuses(s.migrate(s.edited(windows, "{keep: [id]}"), "--accept"), "sink results may miss the results of 1 ")
 	})
 }
+
+func TestRemovingOverBeforeASinkIsALoss(t *testing.T) {
+	onBothStores(t, "YAML", func(s *site, age func()) {
+		const over = "{over: {per: [k], set: {b: sum(id)}}}, "
+		s.name = "billing.yaml"
+		s.text = yamlSources + "streams: {" + yamlPaid + ", op: {from: invoices, steps: [" + over + "{keep: [id]}]}}\n" +
+			"sinks: {results: {from: op, file: {dir: results}}}\n"
+		s.bill(someInvoices, somePayments, 10)
+		age()
+		s.refuses(s.migrate(s.edited(over, ""), "--accept"), "sink results may miss the results of ")
+	})
+}
