@@ -52,11 +52,29 @@ func (q Request) draftCorrected(f *Facts, p *plan.Plan) (*Decision, error) {
 			return nil, err
 		}
 	}
+	if more := d.discardedHolders(); more != nil {
+		q = q.With(&plan.Migration{Backfill: more})
+		if d, err = q.draft(f, p); err != nil {
+			return nil, err
+		}
+	}
 	p, err = f.KeepingUnfilled(&definition.Draft{Change: d.Change, Resolution: d.Resolution, Replayed: d.Fill.Replayed})
 	if err != nil || p == d.Change.Plan {
 		return d, err
 	}
 	return q.draft(f, p)
+}
+
+// discardedHolders names the new states in which results wait, and which a fill would compute only for the states after
+// them. Those would then never get the results that still wait at its end.
+func (d *Decision) discardedHolders() (names []string) {
+	for _, h := range d.Change.Is.Holders {
+		isNew := d.Change.Was.State(d.OldName(h.State)) == nil
+		if isNew && slices.Contains(d.Fill.Scratch, h.State) && !slices.Contains(d.Request.StartEmpty, h.State) {
+			names = append(names, h.State)
+		}
+	}
+	return names
 }
 
 // draftWithImplied adds the automatic changes to the declared decisions. A declared accept does not prevent a fill that

@@ -295,6 +295,8 @@ func (v verdict) checkRows(rounds int) {
 			if v.states(named(recipient), changeplan.Repeated) { // a source that had no watermark has released nothing
 				optional = append(optional, past(v.outcomesFrom(origin))...)
 			}
+		case recipient == theSink: // it is new, and may get the results that the last batch before the edit has made due
+			optional = append(optional, during(v.outcomesFrom(origin), roundsBefore-1, roundsBefore)...)
 		case recipient == theView:
 			if own == changeplan.StoredRows {
 				own = origin
