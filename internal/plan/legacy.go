@@ -116,6 +116,8 @@ type Legacy struct {
 	// OverDropsOrigins does not store the origins of the rows that wait in an OVER window. An updater in time order
 	// then gets those with equal times by the window's key, and in the order of their arrival.
 	OverDropsOrigins bool
+	// RepeatsSessionStarts lets a late row in SQL extend an open session back to the start of a closed one, or beyond it.
+	RepeatsSessionStarts bool
 	// OmitsPages gives each key a row, so that the release that recorded the batch could still read the store.
 	OmitsPages bool
 	// OmitsSchemaSubjects looks up a schema ID without the subject, and so in the registry's default context.
@@ -175,6 +177,7 @@ func LegacyOf(version txstate.Semantics) Legacy {
 		l.KeepsMovedTombstones = true
 		l.DedupsByLatestTime = true
 		l.OverDropsOrigins = true
+		l.RepeatsSessionStarts = true
 		l.OmitsPages = true
 		l.OmitsSchemaSubjects = true
 		l.ForgetsUnknownSchemas = true

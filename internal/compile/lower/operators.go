@@ -204,6 +204,7 @@ func (o *building) aggregate() rel.Operator {
 		a.Windows = &plan.Windows{Shape: shape(w), Retention: o.windowRetention()}
 		a.Closes, a.Reach = o.n.Closes, o.n.Reach
 		a.WindowLabel = o.step
+		a.UniqueStarts = w.Gap > 0
 		if !o.n.ShowsOpen {
 			a.Emit = plan.EmitCloses
 		}

@@ -89,26 +89,46 @@ func TestSessionsThatKeepValuesRejectALateRecordLikeOthers(t *testing.T) {
 	}
 }
 
+func saleAt(x int, at string) enginetest.Input {
+	return enginetest.Input{"sales": {fmt.Sprintf(`{"k":1,"x":%d,"at":"2023-03-24T%s:00Z"}`, x, at)}}
+}
+
 // A view and a keyed sink identify a session by its start, so a second one would stop the view and overwrite the first.
 func TestALateRecordCannotGiveAnOpenSessionTheStartOfAClosedOne(t *testing.T) {
-	sale := func(x int, at string) enginetest.Input {
-		return enginetest.Input{"sales": {fmt.Sprintf(`{"k":1,"x":%d,"at":"2023-03-24T%s:00Z"}`, x, at)}}
-	}
 	for _, total := range []string{"sum(x)", "sum(DISTINCT x)"} {
 		t.Run(total, func(t *testing.T) {
 			pl := compileText(t, salesAndPayments+`
 				CREATE MATERIALIZED VIEW v WITH (emit = 'updates') AS SELECT k, since, `+total+` AS x`+visitsOfSales+`;
 				CREATE TABLE out WITH (connector = 'file', dir = 'o', changes.op = 'op') AS SELECT x FROM v`)
 			r := enginetest.Run(t, engine.Wrap(released.Of(pl)),
-				sale(1, "09:00"), enginetest.AdvanceTo(firstSale.Add(11*time.Hour)),
-				sale(2, "10:00"), // begins another session
-				sale(4, "09:00"),
-				sale(8, "10:00"),
+				saleAt(1, "09:00"), enginetest.AdvanceTo(firstSale.Add(11*time.Hour)),
+				saleAt(2, "10:00"), // begins another session
+				saleAt(4, "09:00"),
+				saleAt(8, "10:00"),
 			)
 			want := []string{`{"op":"delete","x":2}`, `{"op":"insert","x":10}`, `{"op":"insert","x":1}`, `{"op":"insert","x":2}`}
 			if got := writtenRows(r, "out"); !slices.Equal(got, want) || len(r.Rejected()) != 1 {
 				t.Errorf("wrote %s, and rejected %v; want %s, and one late record", got, r.Rejected(), want)
 			}
 		})
+	}
+}
+
+func TestClosedSessionsHaveUniqueStarts(t *testing.T) {
+	for _, option := range []string{"", " WITH (emit = 'final')"} {
+		pl := compileText(t, salesAndPayments+`
+			CREATE MATERIALIZED VIEW v`+option+` AS SELECT k, since, sum(x) AS x`+visitsOfSales+`;
+			CREATE TABLE out WITH (connector = 'file', dir = 'o') AS SELECT x FROM v`)
+		r := enginetest.Run(t, engine.Wrap(released.Of(pl)),
+			saleAt(1, "09:00"), enginetest.AdvanceTo(firstSale.Add(11*time.Hour)),
+			saleAt(2, "10:00"), // begins another session
+			saleAt(4, "09:00"),
+			saleAt(8, "09:01"), // extends that session, but not as far
+			enginetest.AdvanceTo(firstSale.Add(20*time.Hour)),
+		)
+		want := []string{`{"x":10}`, `{"x":1}`}
+		if got := writtenRows(r, "out"); !slices.Equal(got, want) || len(r.Rejected()) != 1 {
+			t.Errorf("view%s: wrote %s, and rejected %v; want %s, and one late record", option, got, r.Rejected(), want)
+		}
 	}
 }

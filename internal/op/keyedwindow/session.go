@@ -30,7 +30,7 @@ type Session struct {
 	Emit      plan.Emit `edit:"-"`
 	SendLate  bool      `edit:"-"` // late values are emitted instead of rejected
 	DropLate  bool      `edit:"-"` // late values are discarded, because another operator over the same values emits them
-	// UniqueStarts makes a value late that would move the start of an open session to where a closed one may have started.
+	// UniqueStarts makes a value late that would extend an open session back to the start of a closed one, or beyond it.
 	UniqueStarts bool `edit:"-"`
 
 	open    []session // of indexed sessions, only those that the batch needs
@@ -126,7 +126,7 @@ func (o *Session) place(c *plan.KeyContext, old []byte, deltas [][]byte, take fu
 	for _, d := range o.late {
 		o.open = blocks.seek(o.open, o.reach(&d))
 		from, to := o.touched(d.Time, d.Time)
-		if from == to || o.UniqueStarts && d.Time < o.open[from].start {
+		if from == to || d.Time < o.open[from].start && !o.mayStartAt(c, d.Time) {
 			late = append(late, d)
 		} else if err := take(d); err != nil {
 			return err

@@ -14,6 +14,29 @@ import (
 // stored, so a change needs a new semantics version.
 const maxClosedSessions = 256
 
+// mayStartAt reports whether a value whose own session has ended may become the first of an open one.
+func (o *Session) mayStartAt(c *plan.KeyContext, t int64) bool {
+	if !o.UniqueStarts || c.Legacy.RepeatsSessionStarts {
+		return true
+	}
+	if opstate.Plus(o.alone(t), o.Retention) <= c.Now { // a session that has started there may be forgotten
+		return false
+	}
+	if slices.ContainsFunc(o.closed, func(s span) bool { return s.start >= t }) {
+		return false
+	}
+	if o.root == nil {
+		return true
+	}
+	o.further.Open(c.Index, closedMap, o.root)
+	for e := range o.further.From(o.endKey(o.alone(t))) {
+		if start := opstate.TimeOf(e.Key[opstate.TimeSize:]); start >= t {
+			return false
+		}
+	}
+	return true
+}
+
 // expire removes the rows of the closed sessions whose retention has ended.
 func (o *Session) expire(c *plan.KeyContext, key []byte) error {
 	slices.SortFunc(o.closed, func(a, b span) int {

@@ -36,11 +36,6 @@ func Expiry(x *stages.Operator) updating.Expiry {
 	return e
 }
 
-// ReadersForget reports whether the readers of an operator have rel.Exchange.Forgets. That is true of all or of none.
-func ReadersForget(x *stages.Operator) bool {
-	return len(x.Followers) > 0 && x.Followers[0].Forgets
-}
-
 // Copies returns plan.Plan.Copies.
 func Copies(g *stages.Graph) (all []plan.Copy) {
 	for _, x := range g.Operators {

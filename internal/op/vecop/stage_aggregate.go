@@ -9,7 +9,6 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/op/keyedwindow"
-	"github.com/tridentd/tridentd/internal/op/stored"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/window"
@@ -21,12 +20,13 @@ type aggregateStage struct {
 	of    *rel.Aggregate
 	fixed *state.Window // nil without tumbling or sliding windows
 	key   []byte        // of a row of keyed windows, with its boundaries
-	// expires is the result of stored.ReadersForget.
+	// expires says that the readers of the results have rel.Exchange.Forgets. That is true of all or of none.
 	expires bool
 }
 
 func (c compiler) newAggregateStage(x *stages.Operator, a *rel.Aggregate) *aggregateStage {
-	return &aggregateStage{stage: c.newStage(x), of: a, fixed: a.Windows.Fixed(), expires: stored.ReadersForget(x)}
+	expires := len(x.Followers) > 0 && x.Followers[0].Forgets
+	return &aggregateStage{stage: c.newStage(x), of: a, fixed: a.Windows.Fixed(), expires: expires}
 }
 
 // Row implements plan.StageTask.

@@ -1,0 +1,53 @@
+package keyedwindow
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/tridentd/tridentd/internal/op/optest"
+	"github.com/tridentd/tridentd/txstate"
+)
+
+func TestALateValueCannotRepeatTheStartOfAClosedSession(t *testing.T) {
+	const (
+		gap     = 10
+		forever = 1e9
+	)
+	// The times are relative to the start of the last closed session. The watermark is at 12, and a session is open from 5.
+	for name, c := range map[string]struct {
+		at, retention int64
+		semantics     txstate.Semantics
+		isLate        bool
+	}{
+		"at its start":               {0, forever, txstate.CurrentSemantics, true},
+		"before its start":           {-1, forever, txstate.CurrentSemantics, true},
+		"after its start":            {1, forever, txstate.CurrentSemantics, false},
+		"at a forgotten start":       {0, 2, txstate.CurrentSemantics, true},
+		"after a forgotten start":    {1, 2, txstate.CurrentSemantics, false},
+		"at its start, in version 8": {0, forever, txstate.Semantics8, false},
+	} {
+		for _, closed := range []int64{1, 2 * maxClosedSessions} {
+			t.Run(fmt.Sprintf("%s, of %d", name, closed), func(t *testing.T) {
+				op := &Session{Aggregate: lists, Gap: gap, Retention: c.retention, SendLate: true, UniqueStarts: true}
+				k := optest.NewKey(t, op, c.semantics)
+				value := func(at int64) []byte {
+					return AppendDelta(nil, &Delta{Time: at, Cells: []byte("x"), Origin: &Origin{}})
+				}
+				var earlier [][]byte
+				for i := range closed {
+					earlier = append(earlier, value(-2*gap*i))
+				}
+				k.Run(-forever, earlier)
+				k.Run(12, nil)
+				k.Run(12, [][]byte{value(5)})
+
+				out := k.Run(12, [][]byte{value(c.at)})
+				late := "emit " + string(appendRow(nil, Row{Kind: Late, Start: c.at}))
+				if len(out) == 0 || slices.Contains(out, late) != c.isLate {
+					t.Errorf("got %q; want a late value: %t", out, c.isLate)
+				}
+			})
+		}
+	}
+}
