@@ -102,6 +102,9 @@ func (r *resolver) compareSinks() {
 		case moved && slices.Contains(r.was.SinkHistories[s.Name].Left, s.Destination):
 			d.Aspect = "it returns to a destination that it has written to before"
 			d.Means = "the rows that have been deleted since then will stay there, unless you empty it first"
+		case moved && r.mayLackRows(was, &s):
+			d.Aspect = "it has another destination, and its old one has windows that the pipeline may have forgotten"
+			d.Means = "the new one will get only the windows that the pipeline still has"
 		case moved:
 			continue
 		case changed && s.State == "":
@@ -110,6 +113,9 @@ func (r *resolver) compareSinks() {
 		case changed && r.mayLackRows(was, &s):
 			d.Aspect = "its query has changed, and its destination has windows that the pipeline may have forgotten"
 			d.Means = "the next batch will write the windows that the pipeline still has, and the others will stay as they are"
+			if s.Upserts {
+				d.Means += ". So will rows that the new query excludes, even the partial ones of open windows"
+			}
 		case changed && was.State == "", !deletable:
 			d.Aspect = "the rows that it has written cannot be deleted, because they were appended, or had another key or other columns"
 			d.Means = "they will stay, and the next batch will write all rows; to avoid that, give the sink a new name and a new destination"

@@ -298,3 +298,15 @@ func TestAnEditedLogOfOpenWindowsKeepsClosedOnes(t *testing.T) {
 	s.expect("the log", s.written("results", "op", "k", "total"),
 		"insert a 1", "insert a 2", "insert b 5", "delete a 2", "delete b 5", "insert b 11")
 }
+
+func TestAMovedSinkWithOpenWindowsNeedsADecision(t *testing.T) {
+	e := windowedEdit{site: newSite(t), rounds: drawRounds(rand.New(rand.NewPCG(1, 1)), "sql")}
+	w := windowed{Shape: "tumble", Emit: "updates", Factor: 1}
+	e.name, e.text = "billing.sql", strings.Replace(w.sql(), "table = 'results'", "table = 'former'", 1)
+	e.check(os.Mkdir(e.path("results"), 0o700))
+	e.readRound(w, 0)
+	e.refuses(e.migrate(w.sql()), "only the windows that the pipeline still has")
+	e.check(e.migrate(w.sql(), "--accept", "--rebuild", "results"))
+	e.readRound(w, 1)
+	e.compare(w, 2, false)
+}
