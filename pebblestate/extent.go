@@ -51,20 +51,42 @@ func (s *Snapshot) Size(ctx context.Context, name string) (Size, error) {
 
 // PartSize is like Size, for a database that may have rows in only one of every n consecutive shards.
 func (s *Snapshot) PartSize(ctx context.Context, name string, n int) (size Size, err error) {
-	shards, read := int64(s.db.format.Shards), int64(0)
-	for ; read < shards && (size.Keys < enoughRows || read%int64(n) != 0); read++ {
-		for row, err := range s.ScanShard(ctx, name, int(read), nil, nil) {
-			if err != nil {
-				return size, err
-			}
-			size.Bytes += int64(len(row.Key) + len(row.Value))
-			size.Keys++
-			if size.Keys == tooManyRows {
-				return s.db.sizeOnDisk(s.v.states[name].prefix)
-			}
+	t := s.v.states[name]
+	if t == nil {
+		return size, nil
+	}
+	// One iterator reads each block once. A seek to each shard would read it again if it does not fit in the cache.
+	it, err := rowSnapshotOf(s.v).NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: t.prefix, UpperBound: enc.PrefixEnd(t.prefix)})
+	if err != nil {
+		return size, s.db.failedRead(err)
+	}
+	defer func() {
+		noteScan(s.db, t.prefix, it)
+		err = s.db.closed(it, err)
+	}()
+	shards := s.db.format.Shards
+	sampled := shards
+	for it.First(); it.Valid(); it.Next() {
+		shard, key := splitShard(it.Key()[len(t.prefix):])
+		if shard >= sampled {
+			break
+		}
+		value, err := s.db.whole(s.v, t, it.Value())
+		if err != nil {
+			return size, err
+		}
+		size.Bytes += int64(len(key) + len(value))
+		size.Keys++
+		switch size.Keys {
+		case enoughRows:
+			sampled = min(shards, (shard/n+1)*n)
+		case tooManyRows:
+			return s.db.sizeOnDisk(t.prefix)
 		}
 	}
-	return Size{Keys: size.Keys * shards / read, Bytes: size.Bytes * shards / read}, nil
+	size.Keys = size.Keys * int64(shards) / int64(sampled)
+	size.Bytes = size.Bytes * int64(shards) / int64(sampled)
+	return size, nil
 }
 
 func (db *DB) sizeOnDisk(prefix []byte) (Size, error) {

@@ -83,3 +83,8 @@ func rowPrefix(id uint64) []byte { return enc.AppendUvarint([]byte{kindRow}, id)
 func appendShard(dst []byte, shard int) []byte {
 	return binary.BigEndian.AppendUint16(dst, uint16(shard))
 }
+
+// splitShard splits what follows a state's prefix in the key of a row.
+func splitShard(rest []byte) (shard int, key []byte) {
+	return int(binary.BigEndian.Uint16(rest)), rest[2:]
+}

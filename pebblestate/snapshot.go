@@ -296,8 +296,8 @@ func (m *merge) at(shard int, key []byte) []byte {
 }
 
 func (m *merge) shardOfIter() int {
-	k := m.it.Key()[len(m.prefix):]
-	return int(k[0])<<8 | int(k[1])
+	shard, _ := splitShard(m.it.Key()[len(m.prefix):])
+	return shard
 }
 
 // fetch replaces the rows of a cursor by those from the iterator's position on. It may detach.
