@@ -52,8 +52,7 @@ func (q Request) draftCorrected(f *Facts, p *plan.Plan) (*Decision, error) {
 			return nil, err
 		}
 	}
-	if more := d.discardedHolders(); more != nil {
-		q = q.With(&plan.Migration{Backfill: more})
+	if q.holders = d.discardedHolders(); q.holders != nil {
 		if d, err = q.draft(f, p); err != nil {
 			return nil, err
 		}
@@ -68,7 +67,7 @@ func (q Request) draftCorrected(f *Facts, p *plan.Plan) (*Decision, error) {
 // discardedHolders names the new states in which results wait, and which a fill would compute only for the states after
 // them. Those would then never get the results that still wait at its end.
 func (d *Decision) discardedHolders() (names []string) {
-	for _, h := range d.Change.Is.Holders {
+	for _, h := range definition.HoldersOf(d.Change.Plan, &d.Change.Is) {
 		isNew := d.Change.Was.State(d.OldName(h.State)) == nil
 		if isNew && slices.Contains(d.Fill.Scratch, h.State) && !slices.Contains(d.Request.StartEmpty, h.State) {
 			names = append(names, h.State)
@@ -159,6 +158,7 @@ func (q Request) compare(f *Facts, p *plan.Plan) (*Decision, error) {
 		return nil, err
 	}
 	all := d.decisions
+	all.Fill = q.holders
 	if q.Heals != "" {
 		all.Fill = slices.Sorted(maps.Keys(runaway.NewSet(p, txstate.Suspension{Operator: q.Heals}).States()))
 	}

@@ -46,6 +46,8 @@ type Request struct {
 	// describing says that the change is only reported, so the stored aggregates need not be checked. A cluster's slots
 	// may not answer before its master has started.
 	describing bool
+	// holders names the new states that are filled although the user has not named them: see Decision.discardedHolders.
+	holders []string
 	// fillsQueries is plandiff.Decisions.FillsQueries.
 	fillsQueries bool
 }
