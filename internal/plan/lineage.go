@@ -1,6 +1,10 @@
 package plan
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/format/plantext"
+)
 
 // inputsOf names states whose rows a state depends on. It includes all that it reads directly.
 func (d *Definition) inputsOf(s *StateDefinition) []string {
@@ -35,6 +39,21 @@ func (d *Definition) Lineage(states []string) map[string]bool {
 	}
 	visit(states)
 	return found
+}
+
+// ShowsReading reports whether the paths or the joins of a state show that its rows come through another one. Unlike
+// Lineage, it also works for a stored definition.
+func ShowsReading(reader, producer *StateDefinition) bool {
+	name := producer.Schema.Name
+	passes := func(path Path) bool {
+		begins := func(own Path) bool {
+			n := len(own.Steps)
+			return own.Source == path.Source && n < len(path.Steps) && slices.Equal(own.Steps, path.Steps[:n])
+		}
+		reads := func(step string) bool { return plantext.ReadsResults(step, name) }
+		return slices.ContainsFunc(producer.Paths, begins) || slices.ContainsFunc(path.Steps, reads)
+	}
+	return slices.Contains(reader.Joins, name) || slices.ContainsFunc(reader.Paths, passes)
 }
 
 // Dependents returns the inverse of Lineage. Given a state, that function returns its owner and the owners of all states

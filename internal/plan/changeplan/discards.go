@@ -1,10 +1,12 @@
 package changeplan
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/humanize"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/fillplan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/state"
 )
@@ -29,6 +31,7 @@ func (a *assessor) assessDiscarded() {
 		case slices.Contains(r.Ended, old): // only its waiting rows matter, because its results stay in an aggregate
 		case is != nil && slices.Contains(r.Filled, name):
 			a.discard(was, a.Is.SourcesOf(is.Paths))
+			a.assessProducers(was, is)
 		case slices.Contains(dropped, old), is == nil && a.Was.Roles.IsOperator(old):
 			a.discard(was, a.Fills.Sources)
 		}
@@ -79,6 +82,36 @@ func (a *assessor) discard(was *plan.StateDefinition, refilled []string) {
 			a.loseValues(s, "would lose what it has counted from "+humanize.And(streams)+", whose earlier input is gone")
 		}
 	}
+}
+
+// assessProducers assesses a state that is filled from the stored rows of a state that it has not read before. In YAML and
+// Go, that may have been added later or left out for a while, and nothing records it. A view in SQL covers all input, or
+// has a mark.
+func (a *assessor) assessProducers(was, is *plan.StateDefinition) {
+	name := is.Schema.Name
+	s := a.subjectOf(name)
+	if a.InSQL || a.Fills.Way(name) == fillplan.FromReplay || a.hasLoss(s) || a.Facts.IsDerived(was.Schema.Name) {
+		return
+	}
+	for i := range a.Is.States {
+		producer := &a.Is.States[i]
+		isFilled := slices.Contains(a.Resolution.Filled, producer.Schema.Name)
+		if isFilled || !plan.ShowsReading(is, producer) || a.hasRead(was, producer) {
+			continue
+		}
+		isOther := func(source string) bool { return !slices.Contains(a.Is.SourcesOf(producer.Paths), a.newSource(source)) }
+		if streams := slices.DeleteFunc(a.streamsOf(was), isOther); !a.hasInput(streams) {
+			a.loseValues(s, fmt.Sprintf("would lose anything that it has counted from %s while %s was not running",
+				humanize.And(streams), a.subjectOf(producer.Schema.Name)))
+			return
+		}
+	}
+}
+
+// hasRead reports whether a stored state has got its rows through a state of the new pipeline.
+func (a *assessor) hasRead(reader, producer *plan.StateDefinition) bool {
+	stored := a.Was.State(a.Resolution.OldName(producer.Schema.Name))
+	return stored != nil && plan.ShowsReading(reader, stored)
 }
 
 // loseValues adds a loss of values, such as those of an aggregate that the pipeline no longer has.
