@@ -3,6 +3,7 @@ package definition
 import (
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/format/plantext"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/plandiff"
 )
@@ -36,12 +37,52 @@ func (c *Change) StoredHolders(now []plan.Holder, r *plandiff.Resolution) []plan
 			if len(c.Was.SourcesOf(was.Paths)) != len(c.Is.SourcesOf(c.Is.State(name).Paths)) {
 				h.Clocks = c.Was.SourcesOf(was.Paths)
 			}
+			h.States = c.formerStates(was, now[at], r)
+			h.Sinks = c.formerSinks(was, now[at])
 			all = append(all, h)
 		case c.mayHaveHeld(was) && !r.Keeps(name):
 			all = append(all, c.removedHolder(was, r))
 		}
 	}
 	return all
+}
+
+// formerStates names the stored states that a holder has fed. They are those that it feeds now, unless the paths show
+// that one has joined or left it.
+func (c *Change) formerStates(was *plan.StateDefinition, now plan.Holder, r *plandiff.Resolution) (names []string) {
+	for i := range c.Was.States {
+		reader := &c.Was.States[i]
+		name := r.NewName(reader.Schema.Name)
+		fed := slices.Contains(now.States, name)
+		if is := c.Is.State(name); is != nil {
+			if showed := plan.ShowsReading(reader, was); showed != plan.ShowsReading(is, c.Is.State(now.State)) {
+				fed = showed
+			}
+		}
+		if fed {
+			names = append(names, reader.Schema.Name)
+		}
+	}
+	return names
+}
+
+// formerSinks is formerStates for the sinks.
+func (c *Change) formerSinks(was *plan.StateDefinition, now plan.Holder) (names []string) {
+	for _, flow := range c.Was.Flows {
+		kind, name := plan.SubjectOf(flow)
+		at := slices.IndexFunc(c.Is.Flows, func(f plan.Flow) bool { return f.Name == flow.Name })
+		if kind != plandiff.Sink || at < 0 {
+			continue
+		}
+		fed := slices.Contains(now.Sinks, name)
+		if showed := plantext.SinkNames(flow.Text, was.Schema.Name); showed != plantext.SinkNames(c.Is.Flows[at].Text, now.State) {
+			fed = showed
+		}
+		if fed {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // hasSameLastStep reports whether two versions of a state have the same windows or, without windows, the same operator.

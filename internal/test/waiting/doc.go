@@ -1,4 +1,4 @@
-// Package waiting tests the edits of stateful operators while rows wait in them, in Go, YAML and SQL. Each test deletes
-// its input files as soon as they have been read, and compares the results with a model or with values worked out by
+// Package waiting tests the edits of stateful operators while rows wait in them, in Go, YAML and SQL. The tests delete
+// some or all input files once they have been read, and compare the results with a model or with values worked out by
 // hand.
 package waiting
