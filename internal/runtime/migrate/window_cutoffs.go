@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/plan/changeplan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
@@ -254,8 +255,11 @@ func (f *filling) settleWindows(ctx context.Context, staged *pebblestate.DB, sco
 }
 
 func (f *filling) restoreWindows(ctx context.Context, staged *pebblestate.DB, name string, cutoff int64) error {
-	f.r.Warn("%s keeps the stored rows of the windows that began by %s, because some of their input is gone",
-		f.label(name), f.lastIncompleteStart(name, cutoff))
+	isOfWindows := func(l changeplan.Loss) bool { return l.What == changeplan.Windows }
+	if !slices.ContainsFunc(f.r.Plan.Losses, isOfWindows) { // otherwise a view loses what its operator keeps
+		f.r.Warn("%s keeps the stored rows of the windows that began by %s, because some of their input is gone",
+			f.label(name), f.lastIncompleteStart(name, cutoff))
+	}
 	end := value.AppendKeyTime(nil, cutoff)
 	if err := f.env.Restore(ctx, staged, name, state.Span{To: end}); err != nil {
 		return err

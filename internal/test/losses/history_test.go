@@ -108,11 +108,15 @@ streams:
 			p.send("orders", event(3, 8, "05:00"), event(4, 2, "07:00"))
 			p.run()
 			p.edit("amount > 0", c.filter)
-			losses := summarize(p.migrate(0, "--rebuild", "hourly", "--from-input").Losses)
+			r := p.migrate(0, "--rebuild", "hourly", "--from-input")
+			losses := summarize(r.Losses)
 			p.run()
 			isKept := len(p.rows("SELECT total FROM hourly WHERE total = 500")) > 0
 			if isStated := strings.Contains(losses, "windows hourly"); isKept == isStated {
 				t.Errorf("the losses are%s, but the first window is kept: %t", losses, isKept)
+			}
+			if isPromised := strings.Contains(strings.Join(r.Warnings, "\n"), "keeps the stored rows"); isPromised != isKept {
+				t.Errorf("the warnings are %q, but the first window is kept: %t", r.Warnings, isKept)
 			}
 		})
 	}

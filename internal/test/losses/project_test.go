@@ -113,8 +113,9 @@ func (p *project) says(output string, texts ...string) {
 // report is the output of migrate in the format plan-json.
 type report struct {
 	changeplan.Plan
-	Refusal string
-	Offers  []changeplan.Offer
+	Warnings []string
+	Refusal  string
+	Offers   []changeplan.Offer
 }
 
 func (p *project) migrate(status int, args ...string) (r report) {
