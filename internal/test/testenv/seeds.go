@@ -23,7 +23,7 @@ var failedSeeds = map[string][]uint64{
 	"TestLayers":            {41704521},
 	"TestRandomDeployments": {41704494},
 	"TestRandomEdits":       {41704502, 41704571, 41704589},
-	"TestRandomSettings":    {197, 295, 400, 618, 861, 862, 1097, 1367, 1473},
+	"TestRandomSettings":    {197, 257, 295, 400, 618, 861, 862, 1097, 1367, 1473},
 }
 
 // Seeds returns n consecutive seeds for a random test, followed by its failedSeeds, and logs how to repeat them. They

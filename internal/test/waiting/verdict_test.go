@@ -210,6 +210,8 @@ func (v verdict) originBefore(recipient string) changeplan.Origin {
 		case recipient != theSink || origin != kept:
 		case v.was.ShowsOpen && v.startsEmpty(theSink): // the view alone takes over the stored windows
 			origin = changeplan.NoInput
+		case v.was.ShowsOpen && v.states(named(theSink), changeplan.History): // likewise
+			origin = changeplan.RemainingInput
 		default: // it shares the operator of the view
 			origin = v.originOf(named(theView))
 		}
