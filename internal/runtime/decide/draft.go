@@ -52,7 +52,8 @@ func (q Request) draftCorrected(f *Facts, p *plan.Plan) (*Decision, error) {
 			return nil, err
 		}
 	}
-	if q.holders = d.discardedHolders(); q.holders != nil {
+	q.holders = d.discardedHolders()
+	if q.holders != nil {
 		if d, err = q.draft(f, p); err != nil {
 			return nil, err
 		}
