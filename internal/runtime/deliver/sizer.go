@@ -44,10 +44,8 @@ type load struct {
 	meter  *capacity.Meter
 	// latest is the last batch, if the target may restrict the next one. Otherwise it is zero.
 	latest size
-	// excess is the last batch that was too large, until one with output has been accepted.
-	excess size
-	// suspect counts the records of excess that no accepted batch has read yet. They yield all its rows.
-	suspect int64
+	// excess is the last batch that was too large, until accepted batches have taken enough of its rows.
+	excess excess
 	// share is the fraction of the released rows that reaches the target. It falls only by halves, because the first
 	// timers of a backlog can be much fewer than those that follow.
 	share float64
@@ -55,6 +53,16 @@ type load struct {
 
 // size is the input of a batch, and its output for one target.
 type size struct{ records, rows int64 }
+
+// excess is a batch that was too large for a target.
+type excess struct {
+	records int64 // within the limit under which it was planned
+	read    int64 // including those beyond that limit
+	// left is what no accepted batch has taken yet. The next batches halve it, to find the records that yield the rows.
+	left size
+	// triedOne says that a batch with a single record has been planned since the first attempt.
+	triedOne bool
+}
 
 // measureAll adds the open targets to the sizer.
 func (c *Targets) measureAll() {
@@ -89,8 +97,8 @@ func (s *Sizer) Limit(txid batch.Txid) int64 {
 		records := float64(l.latest.records)
 		fitting := rows * records / float64(max(l.latest.rows, 1))
 		limit = min(limit, int64(max(min(fitting, inputGrowth*max(records, rows)), 1)))
-		if l.suspect > 0 {
-			limit = min(limit, max(l.suspect/2, 1))
+		if left := l.excess.left.records; left > 0 {
+			limit = min(limit, max(left/2, 1))
 		}
 	}
 	return limit
@@ -111,12 +119,21 @@ func (s *Sizer) Rows() int64 {
 // under a Limit that is at most half as high. planned is the Limit of this attempt. A batch that is fixed is always
 // admitted.
 func (s *Sizer) Admit(res *compute.Result, planned int64, fixed bool) bool {
+	return s.admit(res, s.program.Released, planned, fixed)
+}
+
+// admit is Admit with a function that estimates the rows that a batch releases.
+func (s *Sizer) admit(res *compute.Result, releases func(*compute.Result) int64, planned int64, fixed bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.loads) == 0 {
 		return true
 	}
-	released := s.program.Released(res)
+	released := releases(res)
+	var due int64 // the rows that the previous batch has released
+	if s.releasedBy+1 == res.Job.Txid {
+		due = s.released
+	}
 	admitted := true
 	for _, l := range s.loads {
 		found := size{records: res.Counts.Read}
@@ -124,8 +141,8 @@ func (s *Sizer) Admit(res *compute.Result, planned int64, fixed bool) bool {
 		if out != nil {
 			found.rows = out.Count
 		}
-		if s.released > 0 && s.releasedBy+1 == res.Job.Txid {
-			seen := float64(found.rows) / float64(s.released)
+		if due > 0 {
+			seen := float64(found.rows) / float64(due)
 			l.share = min(max(seen, l.share/2), 1)
 		}
 		if found.records == 0 {
@@ -135,7 +152,8 @@ func (s *Sizer) Admit(res *compute.Result, planned int64, fixed bool) bool {
 			l.meter.Combining = found.rows < found.records && !s.comesFromSource(out)
 		}
 		found.rows = max(found.rows, int64(l.share*float64(released)))
-		if !l.admit(found, planned, fixed) {
+		mostlyReleased := 2*l.share*float64(max(released, due)) >= float64(found.rows)
+		if !l.admit(found, planned, fixed, mostlyReleased) {
 			admitted = false
 		}
 	}
@@ -155,21 +173,18 @@ func (s *Sizer) comesFromSource(out *sink.Output) bool {
 	return isSource
 }
 
-func (l *load) admit(found size, planned int64, fixed bool) bool {
+// admit reports whether a batch suits the target, or cannot be made to. mostlyReleased says that windows or timers
+// explain its rows.
+func (l *load) admit(found size, planned int64, fixed, mostlyReleased bool) bool {
 	excessive := l.meter.IsExcessive(found.rows)
-	// Ranges can exceed their limit, as to complete a source transaction. The limit must fall nevertheless, so that a
-	// batch that cannot shrink is admitted in the end.
-	limited := size{records: min(found.records, planned), rows: found.rows}
-	if excessive && !fixed && l.canShrink(limited) {
-		l.latest = limited
-		l.excess = limited
-		l.suspect = limited.records
+	if excessive && !fixed && l.shrink(found, planned, mostlyReleased) {
 		return false
 	}
-	l.suspect -= found.records
-	if found.rows > 0 || l.suspect <= 0 {
-		l.excess = size{}
-		l.suspect = 0
+	left := &l.excess.left
+	left.records -= found.records
+	left.rows -= found.rows
+	if left.records <= 0 || !l.meter.IsExcessive(left.rows) {
+		l.excess = excess{}
 	}
 	l.latest = size{}
 	nearLimit := found.records >= planned/2 || found.rows >= l.meter.Rows()/2
@@ -179,11 +194,28 @@ func (l *load) admit(found size, planned int64, fixed bool) bool {
 	return true
 }
 
-// canShrink reports whether fewer records may yield fewer rows. They do not if the rows are those of a closing window.
-func (l *load) canShrink(found size) bool {
-	hasTried := 2*found.records <= l.excess.records
-	inVain := found.rows > found.records && found.rows >= l.excess.rows-l.excess.rows/10
-	return found.records > 1 && !(hasTried && inVain)
+// shrink lowers the limit for the next attempt at a batch. It reports false if fewer records cannot yield fewer rows.
+func (l *load) shrink(found size, planned int64, mostlyReleased bool) bool {
+	// Ranges can exceed their limit, as to complete a source transaction. The limit must fall nevertheless, so that a
+	// batch that cannot shrink is admitted in the end.
+	limited := size{records: min(found.records, planned), rows: found.rows}
+	before := l.excess
+	hasTried := 2*limited.records <= before.records
+	asManyRows := found.rows >= before.left.rows-before.left.rows/10
+	inVain := hasTried && asManyRows && found.rows > limited.records
+	indivisible := mostlyReleased || found.records >= before.read
+	if limited.records <= 1 || inVain && indivisible {
+		return false
+	}
+	l.latest = limited
+	l.excess = excess{records: limited.records, read: found.records, left: limited, triedOne: before.triedOne}
+	// The rows come from a few of the records, or from none, as in the first batch of a new sink. In the latter case, a
+	// single record ends the search at once.
+	if inVain && !before.triedOne {
+		l.latest.records = 1
+		l.excess.triedOne = true
+	}
+	return true
 }
 
 // note records the outcome of a transaction.

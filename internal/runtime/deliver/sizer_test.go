@@ -14,6 +14,8 @@ type sizedBacklog struct {
 	records int64
 	least   int64                      // the fewest records that a batch can have
 	rows    func(from, to int64) int64 // the output of some records
+	// released is the part of that output that their watermark releases. It may be nil.
+	released func(from, to int64) int64
 }
 
 // sizedRun is what a Sizer has made of a backlog.
@@ -34,7 +36,11 @@ func (b sizedBacklog) run(t *testing.T) (r sizedRun) {
 		job := &compute.Job{Batch: &batch.Batch{Txid: batch.Txid(r.batches + 1)}}
 		res := &compute.Result{Job: job, Outputs: []*sink.Output{out}}
 		res.Counts.Read = to - from
-		if !s.Admit(res, limit, false) {
+		releases := s.program.Released
+		if b.released != nil {
+			releases = func(*compute.Result) int64 { return b.released(from, to) }
+		}
+		if !s.admit(res, releases, limit, false) {
 			r.discarded++
 			if r.discarded > 1000 {
 				t.Fatalf("no progress at record %d", from)
@@ -52,6 +58,11 @@ func (b sizedBacklog) run(t *testing.T) (r sizedRun) {
 
 func TestBatchesFollowTheOutputOfTheirRecords(t *testing.T) {
 	each := func(from, to int64) int64 { return to - from }
+	// burst gives each record from first to before last a number of rows.
+	burst := func(first, last, rows int64) func(from, to int64) int64 {
+		return func(from, to int64) int64 { return rows * max(min(to, last)-max(from, first), 0) }
+	}
+	window := burst(99_999, 100_000, 60_000)
 	for name, c := range map[string]struct {
 		backlog sizedBacklog
 		most    sizedRun
@@ -77,8 +88,30 @@ func TestBatchesFollowTheOutputOfTheirRecords(t *testing.T) {
 			sizedRun{batches: 100, discarded: 10, mostRows: 2000},
 		},
 		"one large window": {
-			sizedBacklog{records: 150_000, rows: func(from, to int64) int64 { return 60_000 * (to/100_000 - from/100_000) }},
+			sizedBacklog{records: 150_000, rows: window, released: window},
 			sizedRun{batches: 15, discarded: 4, mostRows: 60_000},
+		},
+		"a burst of fan-out at the start": {
+			sizedBacklog{records: 100_500, rows: burst(0, 500, 10)},
+			sizedRun{batches: 15, discarded: 2, mostRows: 2000},
+		},
+		"a burst of fan-out later": {
+			sizedBacklog{records: 100_500, rows: burst(70_000, 70_050, 100)},
+			sizedRun{batches: 35, discarded: 6, mostRows: 2000},
+		},
+		"one record with many rows": {
+			sizedBacklog{records: 150_000, rows: window},
+			sizedRun{batches: 25, discarded: 9, mostRows: 60_000},
+		},
+		"one record with many rows, among others with one": {
+			sizedBacklog{records: 20_000, rows: func(from, to int64) int64 {
+				return each(from, to) + burst(9999, 10_000, 60_000)(from, to)
+			}},
+			sizedRun{batches: 40, discarded: 9, mostRows: 60_001},
+		},
+		"rows that any first batch has": {
+			sizedBacklog{records: 200_000, rows: burst(0, 1, 5000)},
+			sizedRun{batches: 2, discarded: 2, mostRows: 5000},
 		},
 		"one large source transaction": {
 			sizedBacklog{records: 60_000, least: 60_000, rows: each},
