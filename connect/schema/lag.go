@@ -13,6 +13,8 @@ const (
 	maxUnknown = 4096
 	// idsAhead is how far the ID of a new schema may be above the highest known one and still look genuine.
 	idsAhead = 1 << 20
+	// idsNext is how far it may be above the highest known one to count as one of the next that are assigned.
+	idsNext = 100
 	// recoveryFactor is how much longer it takes to regain waiting time than to spend it.
 	recoveryFactor = 20
 )
@@ -21,15 +23,15 @@ const (
 // that was not written for a registry has an arbitrary ID, and each of those must not cost the full wait.
 //
 // So the waits that end without a schema are charged to an allowance, which recovers slowly. A registry assigns IDs in
-// ascending order, so most arbitrary ones are implausible. They have their own allowance, and do not use up that of the
-// plausible ones.
+// ascending order, so most arbitrary ones are implausible, and very few are just above the highest known one. Each of
+// the three kinds has its own allowance. The waits shrink with it, so that a few cannot use it up.
 type lag struct {
 	limit   time.Duration // the longest wait for one ID
 	highest int           // the highest ID that has been found
 	hasGUID bool          // a GUID has been found
 	unknown map[schemaKey]*miss
 
-	plausible, implausible allowance
+	next, plausible, implausible allowance
 }
 
 // miss is an ID that the registry has not known so far.
@@ -50,6 +52,11 @@ func (a *allowance) left(now time.Time) time.Duration {
 	return a.capacity - max(a.spent-now.Sub(a.at)/recoveryFactor, 0)
 }
 
+// fractionLeft is between 0 and 1.
+func (a *allowance) fractionLeft(now time.Time) float64 {
+	return float64(a.left(now)) / float64(a.capacity)
+}
+
 func (a *allowance) charge(now time.Time, waited time.Duration) {
 	a.spent = a.capacity - max(a.left(now)-waited, 0)
 	a.at = now
@@ -57,13 +64,20 @@ func (a *allowance) charge(now time.Time, waited time.Duration) {
 
 func newLag(limit time.Duration) lag {
 	return lag{
-		limit: limit, unknown: map[schemaKey]*miss{},
-		plausible: allowance{capacity: 2 * limit}, implausible: allowance{capacity: limit},
+		limit:       limit,
+		unknown:     map[schemaKey]*miss{},
+		next:        allowance{capacity: 2 * limit},
+		plausible:   allowance{capacity: 2 * limit},
+		implausible: allowance{capacity: limit},
 	}
 }
 
 func (l *lag) allowanceOf(id schemaid.ID) *allowance {
-	if id.ByGUID && l.hasGUID || id.Number > 0 && id.Number-idsAhead <= l.highest {
+	ahead := id.Number - l.highest
+	if l.highest > 0 && ahead > 0 && ahead <= idsNext {
+		return &l.next
+	}
+	if id.ByGUID && l.hasGUID || id.Number > 0 && ahead <= idsAhead {
 		return &l.plausible
 	}
 	return &l.implausible
@@ -108,7 +122,8 @@ func (l *lag) timeLeft(key schemaKey, now time.Time) time.Duration {
 	allowed := l.allowanceOf(key.id)
 	if m.deadline.IsZero() {
 		m.began = now
-		m.deadline = now.Add(min(l.limit, allowed.left(now)))
+		wait := time.Duration(float64(l.limit) * allowed.fractionLeft(now))
+		m.deadline = now.Add(wait)
 	}
 	if now.Before(m.deadline) {
 		return m.deadline.Sub(now)

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -145,6 +146,65 @@ func TestEndlessPlausibleIDsTakeABoundedShareOfTheTime(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		if all := time.Since(began); waited > 2*defaultMaxLag+all/recoveryFactor {
+			t.Errorf("they have waited %v of %v", waited, all)
+		}
+	})
+}
+
+// knowingID1 returns a registry that has found the ID 1.
+func knowingID1(t *testing.T, p *replica) *Registry {
+	t.Helper()
+	r := registryOf(t, p)
+	p.learn("1", 0)
+	if _, err := r.Avro(t.Context(), 1); err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+func TestPlausibleIDsDoNotCostALateSchema(t *testing.T) {
+	for name, c := range map[string]struct {
+		arbitrary, id int
+		late          time.Duration
+	}{
+		"the next ID after many": {arbitrary: 100, id: 2, late: 9 * time.Second},
+		"a distant ID after two": {arbitrary: 2, id: 5000, late: 2 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := new(replica)
+				r := knowingID1(t, p)
+				for i := range c.arbitrary {
+					if _, err := r.Avro(t.Context(), 777+i); !errors.Is(err, ErrUnknown) {
+						t.Fatal(err)
+					}
+				}
+				p.learn(strconv.Itoa(c.id), c.late)
+				if _, err := r.Avro(t.Context(), c.id); err != nil {
+					t.Error(err)
+				}
+			})
+		})
+	}
+}
+
+func TestEndlessIDsOfAllKindsTakeABoundedShareOfTheTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := knowingID1(t, new(replica))
+		began := time.Now()
+		var waited time.Duration
+		for i := range 1000 {
+			request := schemaid.Request{Lookups: &schemaid.Lookups{Topic: strconv.Itoa(i)}} // so that each ID is new
+			for _, id := range []int{2, 2 * idsNext, 2 * idsAhead} {
+				took, err := timed(request.NewContext(t.Context()), r, id)
+				if !errors.Is(err, ErrUnknown) {
+					t.Fatal(err)
+				}
+				waited += took
+			}
+			time.Sleep(time.Second)
+		}
+		if all := time.Since(began); waited > 5*defaultMaxLag+3*all/recoveryFactor {
 			t.Errorf("they have waited %v of %v", waited, all)
 		}
 	})
