@@ -116,6 +116,48 @@ func TestMaxRowsFinishesARecordedBatchThatTimesOut(t *testing.T) {
 	s.hasAllExceptMultiplesOf(t, orders+1)
 }
 
+func TestMaxRowsFinishesTheFirstRowsOfAnAddedSink(t *testing.T) {
+	t.Parallel()
+	s := newService(t, orders+1, 0)
+	s.slow.Store(true)
+	j := backlog(t, "SET migration.auto = true;",
+		"CREATE MATERIALIZED VIEW counts AS SELECT id, count(*) AS n FROM orders GROUP BY id;")
+	j.Run(0)
+	j.Add(s.changesOf("TABLE counts"))
+	followMaxRows(t, j, s)
+}
+
+func TestMaxRowsFinishesARecordThatChangesManyJoinedRows(t *testing.T) {
+	t.Parallel()
+	s := newService(t, orders+1, 0)
+	s.slow.Store(true)
+	j := backlog(t, `CREATE TABLE limits (k int PRIMARY KEY, most int)
+		WITH (connector = 'file', paths = 'limits.csv', format = 'csv');`,
+		s.changesOf("SELECT id FROM orders JOIN limits ON id / 1000 = k AND id <= most"))
+	j.Put("limits.csv", e2e.Lines("k,most", "0,0"))
+	j.Run(0)
+	j.Put("limits.csv", e2e.Lines("k,most", "0,0", "0,1000"))
+	followMaxRows(t, j, s)
+}
+
+func (s *service) changesOf(query string) string {
+	return fmt.Sprintf("CREATE TABLE hook WITH (connector = 'http', url = '%s', changes.op = 'op') AS %s;", s.url, query)
+}
+
+// followMaxRows expects a request with all orders to time out, and follows the remedy until the service has them.
+func followMaxRows(t *testing.T, j *e2e.Job, s *service) {
+	t.Helper()
+	j.HaltsWith(batch.CodeUnavailable).Says("these 121 rows", "max_rows = '12'")
+	j.Replace("connector = 'http'", "connector = 'http', max_rows = '12'")
+	j.HaltsWith(batch.CodeUnavailable).Says("these 12 rows", "max_rows = '1'")
+	j.Replace("max_rows = '12'", "max_rows = '1'")
+	j.Run(0)
+	s.mu.Lock()
+	slices.Sort(s.taken)
+	s.mu.Unlock()
+	s.hasAllExceptMultiplesOf(t, orders+1)
+}
+
 // The run stops before the refusals of the first sink are recorded, after that, and at the dead-letter limit.
 func TestAServiceGetsEachAcceptedRowOnce(t *testing.T) {
 	t.Parallel()
