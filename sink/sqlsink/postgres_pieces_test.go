@@ -5,9 +5,12 @@ package sqlsink
 import (
 	"context"
 	"fmt"
+	"net/url"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/sinktest"
@@ -64,11 +67,16 @@ func slowBatch(t *testing.T, statements string) (place, *Sink, *sink.Output) {
 	_, err := s.Claim(t.Context(), 1)
 	must(t, err)
 	s.cfg.Timeout = timeout
+	return p, s, numberedRows(rows)
+}
+
+// numberedRows returns the first batch for the table t.
+func numberedRows(rows int) *sink.Output {
 	values := make([]string, rows)
 	for i := range values {
 		values[i] = fmt.Sprintf(`{"id":%d}`, i)
 	}
-	return p, s, output(1, values...)
+	return output(1, values...)
 }
 
 func TestSlowDeferredTriggersGetTimeForAllRows(t *testing.T) {
@@ -79,6 +87,46 @@ func TestSlowDeferredTriggersGetTimeForAllRows(t *testing.T) {
 	if got := p.rows(t, "SELECT count(*) FROM t"); got != fmt.Sprint(out.Count) {
 		t.Errorf("the table has %s of %d rows", got, out.Count)
 	}
+}
+
+// The statement's timeout is longer than the test may run, so only the missing answers can end the batch.
+func TestALargeBatchNoticesADeadServer(t *testing.T) {
+	t.Parallel()
+	p := server(t)
+	p.exec(t, `CREATE TABLE t (id integer PRIMARY KEY); CREATE SEQUENCE reached;
+CREATE FUNCTION linger() RETURNS trigger LANGUAGE plpgsql AS
+'BEGIN PERFORM nextval(''reached''); PERFORM pg_advisory_xact_lock_shared(1); RETURN NEW; END';
+CREATE TRIGGER linger BEFORE INSERT ON t FOR EACH ROW WHEN (NEW.id = 30000) EXECUTE FUNCTION linger()`)
+	holder, err := p.db(t).BeginTx(t.Context(), nil)
+	must(t, err)
+	_, err = holder.ExecContext(t.Context(), "SELECT pg_advisory_xact_lock(1)")
+	must(t, err)
+
+	address, err := url.Parse(p.url)
+	must(t, err)
+	proxy := testenv.NewProxy(t, address.Host)
+	s := place{url: testenv.Through(t, p.url, proxy)}.sink(t, "t", []string{"id"}, "id")
+	_, err = s.Claim(t.Context(), 1)
+	must(t, err)
+	s.cfg.Timeout = time.Hour
+	ended := make(chan error, 1)
+	go func() { ended <- s.Prepare(t.Context(), numberedRows(60_000)) }()
+	for p.rows(t, "SELECT is_called::text FROM reached") != "true" {
+		select {
+		case err := <-ended:
+			t.Fatalf("the batch has ended early: %v", err)
+		case <-time.After(10 * time.Millisecond):
+		}
+	}
+	proxy.SwallowRequests(true)
+	proxy.SwallowReplies(true)
+	must(t, holder.Rollback())
+
+	err = <-ended
+	if err == nil || batch.KindOf(err) != batch.Transient || !strings.Contains(err.Error(), "has stopped answering") {
+		t.Errorf("got %v, want a transient error that names the silent server", err)
+	}
+	proxy.Cut()
 }
 
 func TestASlowTableIsSearchedInPieces(t *testing.T) {

@@ -28,7 +28,7 @@ import (
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 	"github.com/tridentd/tridentd/internal/test/e2e"
 	"github.com/tridentd/tridentd/internal/test/testenv"
-	"github.com/tridentd/tridentd/sink/httpsink"
+	"github.com/tridentd/tridentd/sink/filesink"
 )
 
 // slowDestination is a destination that takes the rows of the stream "in" at the speed of slowLoad.
@@ -341,13 +341,14 @@ func TestABacklogOfTransactionsReachesASlowService(t *testing.T) {
 	drainWithAKill(t, untilCaughtUp(r.Job), slowDestination{arrived: s.passed.Load, keys: s.taken})
 }
 
-// callerVar makes TestABacklogPassesASlowCall run the pipeline. It holds the directory, and the URLs of the service that
-// is called and of the sink, one to a line.
+// callerVar makes TestABacklogPassesASlowCall run the pipeline. It holds the directory and the URL of the service, one
+// to a line.
 const callerVar = "TRIDENTD_TEST_CALLER"
 
+// The answers go to files, which do not limit batches, so only the call does.
 func TestABacklogPassesASlowCall(t *testing.T) {
-	if settings := strings.Split(os.Getenv(callerVar), "\n"); len(settings) == 3 {
-		runCaller(t, settings[0], settings[1], settings[2])
+	if dir, serviceURL, isCaller := strings.Cut(os.Getenv(callerVar), "\n"); isCaller {
+		runCaller(t, dir, serviceURL)
 		return
 	}
 	t.Parallel()
@@ -357,13 +358,30 @@ func TestABacklogPassesASlowCall(t *testing.T) {
 	service := &httptest.Server{Listener: called.listen(t), Config: &http.Server{Handler: http.HandlerFunc(echo)}}
 	service.Start()
 	t.Cleanup(service.Close)
-	out := newSlowService(t)
 	start := func() *e2e.Process {
 		cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
-		cmd.Env = append(os.Environ(), callerVar+"="+j.Dir+"\n"+service.URL+"\n"+out.url)
+		cmd.Env = append(os.Environ(), callerVar+"="+j.Dir+"\n"+service.URL)
 		return j.StartProcess(cmd)
 	}
-	drainWithAKill(t, start, slowDestination{arrived: called.passed.Load, keys: out.taken})
+	keys := func() (all []string) {
+		files, err := filepath.Glob(filepath.Join(j.Dir, "out", "*.jsonl"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, name := range files {
+			content, err := os.ReadFile(name)
+			if err != nil {
+				t.Fatal(err)
+			}
+			inFile := keyPattern.FindAllString(string(content), -1)
+			if len(inFile) == len(slowKeys()) {
+				t.Error("one batch has the whole backlog")
+			}
+			all = append(all, inFile...)
+		}
+		return all
+	}
+	drainWithAKill(t, start, slowDestination{arrived: called.passed.Load, keys: keys})
 }
 
 func echo(w http.ResponseWriter, r *http.Request) {
@@ -372,8 +390,8 @@ func echo(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// runCaller asks a service about each key of a file, and sends the answers to a sink.
-func runCaller(t *testing.T, dir, serviceURL, sinkURL string) {
+// runCaller asks a service about each key of a file, and writes the answers to files.
+func runCaller(t *testing.T, dir, serviceURL string) {
 	ask := func(_ context.Context, keys []string) (map[string]string, error) {
 		resp, err := http.Post(serviceURL, "text/plain", strings.NewReader(strings.Join(keys, " ")))
 		if err != nil {
@@ -392,7 +410,7 @@ func runCaller(t *testing.T, dir, serviceURL, sinkURL string) {
 	keys := engine.From(p, "in", file.Paths(filepath.Join(dir, "keys.txt")), codec.String())
 	toRow := func(_ string, answer *string) row { return row{*answer} }
 	rows := engine.Call(keys, "echo", e2e.Unchanged[string], ask, toRow)
-	engine.To(rows, "out", httpsink.StdJSON[row](sinkURL))
+	engine.To(rows, "out", filesink.StdJSON[row](filepath.Join(dir, "out")))
 	options := engine.Options{DataDir: filepath.Join(dir, "data"), UntilCaughtUp: true}
 	if err := engine.Run(t.Context(), p, options); err != nil {
 		t.Fatal(err)
