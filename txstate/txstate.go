@@ -22,7 +22,8 @@ type RangeEntry struct {
 	// 1970; NoTime if none was.
 	EventTime int64
 	// UnknownSchemas encodes the schema IDs in the range that the registry did not know, so that a replay rejects the
-	// same records. It is opaque, and empty unless records of the range have schema IDs.
+	// same records, and the contexts in which it found the others. It is opaque, and empty unless records of the range
+	// have schema IDs.
 	UnknownSchemas string
 }
 

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/sr"
 
@@ -20,9 +19,9 @@ func (r *Registry) fetch(ctx context.Context, key schemaKey) (e entry) {
 	ctx, cancel := context.WithTimeout(ctx, AskTimeout)
 	defer cancel()
 	id := key.id
-	found, err := r.request(ctx, key)
+	found, from, err := r.locate(ctx, key)
 	switch {
-	case notFound(err):
+	case notFound(err), errors.Is(err, ErrUnknown):
 		return entry{err: errUnknown(id)}
 	case id.ByGUID && statusOf(err) == http.StatusNotFound && r.ping(ctx) == nil: // the registry has no GUIDs
 		return entry{err: errUnknown(id)}
@@ -31,6 +30,7 @@ func (r *Registry) fetch(ctx context.Context, key schemaKey) (e entry) {
 	}
 	refs := references{registry: r, id: id, texts: map[string]string{}}
 	e.typ = found.Type
+	e.origin = from
 	if e.err = refs.follow(ctx, found, 0); e.err != nil {
 		return e
 	}
@@ -49,26 +49,16 @@ func (r *Registry) fetch(ctx context.Context, key schemaKey) (e entry) {
 	return e
 }
 
-// request returns the schema with an ID. Each context of a registry numbers its schemas from the start, and the
-// registry uses the one in which the subject has that ID.
-//
-// The records of a topic can also be registered under other subjects. A registry may then refuse the request, so it is
-// repeated without the subject.
-func (r *Registry) request(ctx context.Context, key schemaKey) (found sr.SubjectSchema, err error) {
-	path := "/schemas/ids/" + strconv.Itoa(key.id.Number)
-	if key.id.ByGUID {
-		path = "/schemas/guids/" + key.id.String()
+// request returns the registry's answer for an ID. subject may be empty.
+func (r *Registry) request(ctx context.Context, id schemaid.ID, subject string) (found sr.SubjectSchema, err error) {
+	path := "/schemas/ids/" + strconv.Itoa(id.Number)
+	if id.ByGUID {
+		path = "/schemas/guids/" + id.String()
 	}
-	get := func(subject string) error {
-		return r.call(ctx, func(c *sr.Client) error {
-			found = sr.SubjectSchema{}
-			return c.Do(sr.WithParams(ctx, sr.Subject(subject)), http.MethodGet, path, nil, &found)
-		})
-	}
-	err = get(key.subject)
-	if key.subject != "" && (notFound(err) || statusOf(err) == http.StatusForbidden) {
-		err = get("")
-	}
+	err = r.call(ctx, func(c *sr.Client) error {
+		found = sr.SubjectSchema{}
+		return c.Do(sr.WithParams(ctx, sr.Subject(subject)), http.MethodGet, path, nil, &found)
+	})
 	return found, err
 }
 
@@ -132,16 +122,4 @@ func (c *references) request(ctx context.Context, subject string, version int) (
 		return found, c.registry.failure(op, err)
 	}
 	return found, nil
-}
-
-// inContextOf qualifies the subject of a reference with the context of the subject that refers to it, unless it names a
-// context itself. A qualified subject has the form ":.context:subject".
-func inContextOf(referrer, subject string) string {
-	const mark = ":."
-	qualified, isQualified := strings.CutPrefix(referrer, mark)
-	if !isQualified || strings.HasPrefix(subject, mark) {
-		return subject
-	}
-	name, _, _ := strings.Cut(qualified, ":")
-	return mark + name + ":" + subject
 }

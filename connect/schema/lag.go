@@ -30,6 +30,7 @@ type lag struct {
 	highest int           // the highest ID that has been found
 	hasGUID bool          // a GUID has been found
 	unknown map[schemaKey]*miss
+	doubted map[schemaKey]time.Time // since when the registry has given a doubtful schema
 
 	next, plausible, implausible allowance
 }
@@ -66,6 +67,7 @@ func newLag(limit time.Duration) lag {
 	return lag{
 		limit:       limit,
 		unknown:     map[schemaKey]*miss{},
+		doubted:     map[schemaKey]time.Time{},
 		next:        allowance{capacity: 2 * limit},
 		plausible:   allowance{capacity: 2 * limit},
 		implausible: allowance{capacity: limit},
@@ -92,6 +94,7 @@ func (l *lag) isDue(key schemaKey, waits bool, now time.Time) bool {
 // found notes that the registry knows an ID.
 func (l *lag) found(key schemaKey) {
 	delete(l.unknown, key)
+	delete(l.doubted, key)
 	l.highest = max(l.highest, key.id.Number)
 	l.hasGUID = l.hasGUID || key.id.ByGUID
 }
@@ -133,4 +136,13 @@ func (l *lag) timeLeft(key schemaKey, now time.Time) time.Duration {
 		allowed.charge(now, m.deadline.Sub(m.began))
 	}
 	return 0
+}
+
+// doubtLeft returns how much longer a doubtful schema may be the answer of a late replica. No allowance shortens this
+// wait, because records would then be misread. It occurs at most once for each subject and registered schema.
+func (l *lag) doubtLeft(key schemaKey, now time.Time) time.Duration {
+	if l.doubted[key].IsZero() {
+		l.doubted[key] = now
+	}
+	return max(l.limit-now.Sub(l.doubted[key]), 0)
 }

@@ -99,12 +99,15 @@ type entry struct {
 	avro  *schemacodec.AvroSchema
 	proto *schemacodec.ProtoFile
 	err   error
+
+	origin origin
 }
 
 // schemaKey is what a registry needs to find a schema. A GUID needs no subject.
 type schemaKey struct {
 	subject string
 	id      schemaid.ID
+	pinned  bool // the subject is that of an earlier lookup's origin
 }
 
 // lookUp returns the entry of an ID, which must be of the given type. ctx may carry a schemaid.Request.
@@ -115,10 +118,17 @@ func (r *Registry) lookUp(ctx context.Context, id schemaid.ID, typ sr.SchemaType
 		return entry{err: errUnknown(id)}
 	}
 	key := schemaKey{id: id}
-	if !id.ByGUID {
+	key.subject, key.pinned = request.Pinned(id)
+	if !key.pinned && !id.ByGUID {
 		key.subject = request.Subject()
 	}
 	e := r.await(ctx, key, !request.Hurried)
+	if e.origin.pinned {
+		if request.WasKnown() && isQualified(e.origin.subject) {
+			return entry{err: errContextAppeared(id, e.origin.subject)}
+		}
+		request.Pin(id, e.origin.subject)
+	}
 	switch unknown := errors.Is(e.err, ErrUnknown); {
 	case unknown && request.WasKnown():
 		e.err = batch.NewError(batch.Permanent, batch.CodeUnreplayable, "schema registry",
@@ -130,6 +140,14 @@ func (r *Registry) lookUp(ctx context.Context, id schemaid.ID, typ sr.SchemaType
 		return entry{err: fmt.Errorf("schema %s is of type %s, not %s", id, e.typ, format)}
 	}
 	return e
+}
+
+// errContextAppeared is the error for an ID that a replay finds in a context, and the first run has not.
+func errContextAppeared(id schemaid.ID, subject string) error {
+	return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "schema registry",
+		fmt.Errorf("schema %s belongs to %s, but no context was chosen for it when the batch was first computed",
+			id, subject),
+		"end the registry's URL with /contexts/.NAME to choose a context, or with /contexts/:.: for the default one")
 }
 
 // The pauses between the requests for an ID for which a record waits.
@@ -150,8 +168,8 @@ func (r *Registry) await(ctx context.Context, key schemaKey, waits bool) entry {
 	}
 }
 
-// attempt returns the entry of an ID from the cache or from the registry. timeLeft is 0 unless the ID is unknown and
-// the caller should retry.
+// attempt returns the entry of an ID from the cache or from the registry. timeLeft is 0 unless the ID is unknown or
+// its schema is doubtful, and the caller should retry.
 func (r *Registry) attempt(ctx context.Context, key schemaKey, waits bool) (e entry, timeLeft time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -162,6 +180,16 @@ func (r *Registry) attempt(ctx context.Context, key schemaKey, waits bool) (e en
 		return entry{err: errUnknown(key.id)}, 0
 	}
 	e = r.fetch(ctx, key)
+	if e.origin.doubtful {
+		timeLeft = r.lag.doubtLeft(key, time.Now())
+	}
+	if timeLeft > 0 {
+		r.turnToNextURL()
+		if !waits {
+			return e, 0
+		}
+		return e, timeLeft
+	}
 	if Lasts(e.err) {
 		r.schemas[key] = e
 		r.lag.found(key)

@@ -15,8 +15,19 @@ const maxCachedSubjects = 1024
 type Cache[T any] struct {
 	lookups   *Lookups // nil until SetLookups
 	subject   subject
-	byTag     map[string]T // those of subject
-	bySubject map[subject]map[string]T
+	byTag     map[string]cached[T] // those of subject
+	bySubject map[subject]map[string]cached[T]
+}
+
+type cached[T any] struct {
+	value T
+	pin   pin
+}
+
+// pin is the result of Request.Pinned.
+type pin struct {
+	subject string
+	isSet   bool
 }
 
 type subject struct {
@@ -39,9 +50,9 @@ func (c *Cache[T]) Get(r *batch.Record, tag []byte, load func(ctx context.Contex
 	if s := (subject{request.Topic, request.OfKey}); s != c.subject || c.byTag == nil {
 		c.turnTo(s)
 	}
-	v, ok := c.byTag[string(tag)]
-	if ok && !request.hasUnknown(tag) { // another range may have found the schema
-		return v
+	kept, ok := c.byTag[string(tag)]
+	if ok && !request.hasUnknown(tag) && request.adopt(tag, kept.pin) { // another range may have found the schema
+		return kept.value
 	}
 	ctx := context.Background()
 	if c.lookups != nil {
@@ -49,7 +60,7 @@ func (c *Cache[T]) Get(r *batch.Record, tag []byte, load func(ctx context.Contex
 	}
 	v, lasts := load(ctx, tag)
 	if lasts {
-		c.byTag[string(tag)] = v
+		c.byTag[string(tag)] = cached[T]{value: v, pin: request.pinOf(tag)}
 	}
 	return v
 }
@@ -59,10 +70,10 @@ var noLookups Lookups
 
 func (c *Cache[T]) turnTo(s subject) {
 	if c.bySubject == nil || len(c.bySubject) > maxCachedSubjects {
-		c.bySubject = map[subject]map[string]T{}
+		c.bySubject = map[subject]map[string]cached[T]{}
 	}
 	if c.bySubject[s] == nil {
-		c.bySubject[s] = map[string]T{}
+		c.bySubject[s] = map[string]cached[T]{}
 	}
 	c.subject = s
 	c.byTag = c.bySubject[s]
@@ -75,4 +86,29 @@ func (r Request) hasUnknown(tag []byte) bool {
 	}
 	id, _, _ := Cut(tag)
 	return r.IsUnknown(id)
+}
+
+// pinOf is Pinned for the ID in a tag.
+func (r Request) pinOf(tag []byte) (p pin) {
+	if len(r.pinned) == 0 {
+		return p
+	}
+	id, _, _ := Cut(tag)
+	p.subject, p.isSet = r.Pinned(id)
+	return p
+}
+
+// adopt reports whether the range can use a schema that was found with a pin, and records the pin if the range lacks
+// it. A replay cannot take the pin of another range.
+func (r Request) adopt(tag []byte, p pin) bool {
+	own := r.pinOf(tag)
+	if own == p {
+		return true
+	}
+	if own.isSet || r.WasKnown() || r.Lookups == &noLookups {
+		return false
+	}
+	id, _, _ := Cut(tag)
+	r.Pin(id, p.subject)
+	return true
 }

@@ -14,7 +14,8 @@ import (
 // that it reads. It is for one goroutine.
 //
 // Whether a registry knows an ID can change, so that answer is an input of the batch. An ID that was unknown once stays
-// unknown for the rest of the range, and the ledger lists it, so that a replay rejects the same records.
+// unknown for the rest of the range, and the ledger lists it, so that a replay rejects the same records. The same holds
+// for the context in which an ID was found, if the registry has several.
 type Lookups struct {
 	// Context cancels the lookups. It may be nil.
 	Context context.Context
@@ -25,9 +26,10 @@ type Lookups struct {
 	// Repeats says that the range has the same records as when SetUnknown's argument was recorded.
 	Repeats bool
 
-	unknown   map[string]bool // by the result of Request.append
-	hasValues bool            // the schema of a value has been needed
-	hadValues bool            // the same for the recorded reading, which may have used a format without a registry
+	unknown   map[string]bool   // by the result of Request.append
+	pinned    map[string]string // the subjects of Request.Pin, likewise
+	hasValues bool              // the schema of a value has been needed
+	hadValues bool              // the same for the recorded reading, which may have used a format without a registry
 }
 
 // SetUnknown restores the result of Unknown.
@@ -41,16 +43,31 @@ func (l *Lookups) SetUnknown(encoded string) {
 	for _, id := range enc.ReadList(r, (*enc.Reader).String) {
 		l.unknown[id] = true
 	}
+	l.pinned = map[string]string{}
+	if len(r.Rest()) == 0 {
+		return
+	}
+	for pin := range slices.Chunk(enc.ReadList(r, (*enc.Reader).String), 2) {
+		l.pinned[pin[0]] = pin[len(pin)-1]
+	}
 }
 
-// Unknown encodes for the ledger whether the values had schema IDs, and which IDs were unknown. It returns "" if
-// there is nothing to record.
+// Unknown encodes for the ledger whether the values had schema IDs, which IDs were unknown, and which were pinned.
+// It returns "" if there is nothing to record.
 func (l *Lookups) Unknown() string {
-	if !l.hasValues && len(l.unknown) == 0 {
+	if !l.hasValues && len(l.unknown) == 0 && len(l.pinned) == 0 {
 		return ""
 	}
 	b := enc.AppendBool(nil, l.hasValues)
-	return string(enc.AppendList(b, slices.Sorted(maps.Keys(l.unknown)), enc.AppendString))
+	b = enc.AppendList(b, slices.Sorted(maps.Keys(l.unknown)), enc.AppendString)
+	if len(l.pinned) == 0 {
+		return string(b)
+	}
+	var pins []string // each ID is followed by its subject
+	for _, id := range slices.Sorted(maps.Keys(l.pinned)) {
+		pins = append(pins, id, l.pinned[id])
+	}
+	return string(enc.AppendList(b, pins, enc.AppendString))
 }
 
 // Request describes the origin of an ID that is looked up. A context carries it to the registry's client.
@@ -104,6 +121,21 @@ func (r Request) NoteUnknown(id ID) {
 		r.unknown = map[string]bool{}
 	}
 	r.unknown[string(r.append(nil, id))] = true
+}
+
+// Pin records the subject that selects the context of an ID in the range. It is "" for the default context.
+func (r Request) Pin(id ID, subject string) {
+	if r.pinned == nil {
+		r.pinned = map[string]string{}
+	}
+	r.pinned[string(r.append(nil, id))] = subject
+}
+
+// Pinned returns the subject that Pin has recorded for an ID, also when the range was first read.
+func (r Request) Pinned(id ID) (subject string, ok bool) {
+	var buf [1 + guidSize]byte
+	subject, ok = r.pinned[string(r.append(buf[:0], id))]
+	return subject, ok
 }
 
 // append appends the form of an ID in the ledger: whether it is that of a key, and then its GUID or its number.

@@ -130,14 +130,20 @@ func TestAFillInAnotherFormatCanFindUnknownIDs(t *testing.T) {
 	p.expectCSV("total", "1,1")
 }
 
-// inContexts returns the URL of a registry in which each subject has a context of its own. Its schema has the ID 1.
+// inContexts returns the URL of a registry in which each subject has its own schema with the ID 1, as in a
+// context of its own.
 func inContexts(t *testing.T, schemas map[string]string) string {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-		text, ok := schemas[req.FormValue("subject")]
+		if req.URL.Path == "/contexts" {
+			fmt.Fprint(w, `[".",".own"]`)
+			return
+		}
+		subject := strings.TrimPrefix(req.FormValue("subject"), ":.own:")
+		text, ok := schemas[subject]
 		if !ok {
 			t.Errorf("unexpected request %s", req.URL)
 		}
-		fmt.Fprintf(w, `{"schema":%q}`, text)
+		fmt.Fprintf(w, `{"subject":%q,"schema":%q}`, ":.own:"+subject, text)
 	}))
 	t.Cleanup(server.Close)
 	return server.URL
