@@ -125,6 +125,9 @@ func TestOtherFunctionsAreNamed(t *testing.T) {
 		"the clock, after an order that does not matter": {func(s purchases) {
 			inMap(sortedParts(s), "result", func(purchase) int64 { return int64(time.Now().Year() / 100) })
 		}, []string{"depend on the clock", `function: +enginetest_test\.inMap`}},
+		"random numbers, after an order that does not matter": {func(s purchases) {
+			store(engine.Map(sortedParts(s), atRandom))
+		}, []string{`(function|also check): +enginetest_test\.atRandom \(at deterministic_test\.go:`}},
 		"a cache, after an order that does not matter": {func(s purchases) {
 			inMap(sortedParts(s), "result", cachedID)
 		}, []string{"a global variable", `function: +enginetest_test\.inMap`}},

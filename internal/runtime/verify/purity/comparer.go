@@ -1,6 +1,7 @@
 package purity
 
 import (
+	"cmp"
 	"encoding/gob"
 	"fmt"
 	"io"
@@ -16,8 +17,8 @@ import (
 	"github.com/tridentd/tridentd/internal/base/usercode"
 )
 
-// Comparer is a probe.Observer that finds the first function whose output differs for the same input. It compares the
-// calls of all runs that it observes, also with those of other builds of the pipeline. The zero value is ready for use.
+// Comparer is a probe.Observer that finds the functions whose output differs for the same input. It compares the calls
+// of all runs that it observes, also with those of other builds of the pipeline. The zero value is ready for use.
 type Comparer struct {
 	origins origins
 
@@ -27,7 +28,8 @@ type Comparer struct {
 	repeats  map[uint64]uint64  // how often the current run has made a call that reads state
 	runs     int
 	calls    int
-	finding  *Finding
+	findings []*Finding // one for each function
+	foundIn  int        // the run of the first finding
 
 	isCalibrating bool
 	harmless      map[field]bool // what has differed during Calibrate
@@ -54,6 +56,9 @@ const (
 	// A rare difference needs many runs to recur, which only small batches can afford.
 	minRuns, maxRuns = 3, 40
 	maxCalls         = 1_000_000
+
+	// The first difference may reach no result, so some further runs look for others.
+	furtherRuns = 2
 )
 
 // NextRun begins a run of the same batches, and reports whether that is worth it.
@@ -62,8 +67,9 @@ func (c *Comparer) NextRun() bool {
 	defer c.mu.Unlock()
 	clear(c.repeats)
 	isExhausted := c.runs >= maxRuns || c.runs >= minRuns && c.calls > maxCalls || c.runs > 0 && c.calls == 0
+	isDone := len(c.findings) > 0 && c.runs >= c.foundIn+furtherRuns
 	c.runs++
-	return c.finding == nil && !isExhausted
+	return !isDone && !isExhausted
 }
 
 // Calibrate calls runs, whose runs have equal results, and forgets their calls. A field that differs among those runs
@@ -85,11 +91,11 @@ func (c *Comparer) setCalibrating(isCalibrating bool) {
 	}
 }
 
-// Finding returns the first difference, or nil.
+// Finding returns the first difference, or nil. It also names the next functions that have differed.
 func (c *Comparer) Finding() *Finding {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.finding
+	return firstOf(c.findings)
 }
 
 // Save writes the observed calls, for Load in another process of the same program.
@@ -108,9 +114,6 @@ func (*Comparer) Branch(any, bool) (done func()) { return func() {} }
 
 // Call implements probe.Observer.
 func (c *Comparer) Call(f *probe.Function, plain reflect.Value, arguments []reflect.Value) []reflect.Value {
-	if c.Finding() != nil {
-		return plain.Call(arguments)
-	}
 	current := &comparedCall{call: newCall(f, plain, arguments)}
 	current.readInput(&c.origins)
 	defer c.compare(current) // also if the function panics
@@ -175,13 +178,14 @@ func (c *Comparer) compare(current *comparedCall) {
 		c.origins.passOn(current.call, *current.record)
 	}
 	f := current.function
-	identity := *f.Step + f.Role + f.Site + usercode.Describe(f.Declared[0]) // the same in every build and process
+	identity := identityOf(f)
 	key := xxhash.Sum64String(fmt.Sprint(identity, current.before.digest(), current.input.digest()))
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.calls++
-	if c.finding != nil || !current.before.isComplete() || !current.input.isComplete() {
+	isKnown := slices.ContainsFunc(c.findings, func(found *Finding) bool { return identityOf(found.function) == identity })
+	if isKnown || !current.before.isComplete() || !current.input.isComplete() {
 		return
 	}
 	if slices.ContainsFunc(current.views, func(v probe.View) bool { return v.ReadsState }) {
@@ -201,9 +205,15 @@ func (c *Comparer) compare(current *comparedCall) {
 	default:
 		isHarmless := func(changed change) bool { return c.harmless[fieldOf(identity, changed)] }
 		if all := slices.DeleteFunc(changes(earlier.Leaves, now.Leaves), isHarmless); len(all) > 0 {
-			c.finding = differenceOf(current, all)
+			c.findings = append(c.findings, differenceOf(current, all))
+			c.foundIn = cmp.Or(c.foundIn, c.runs)
 		}
 	}
+}
+
+// identityOf returns a name of a function that is the same in every build and process.
+func identityOf(f *probe.Function) string {
+	return *f.Step + f.Role + f.Site + usercode.Describe(f.Declared[0])
 }
 
 func (c *Comparer) countRepeat(key uint64) uint64 {
