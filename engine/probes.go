@@ -55,12 +55,13 @@ func observable[T any](functions *probe.Set, plain push[T], consumers []push[T])
 			plain(rc, v)
 			return
 		}
+		variables := make([]any, len(consumers))
+		for i := range variables {
+			variables[i] = new(v)
+		}
+		o.Branch(variables)
 		for i, consume := range consumers {
-			own := new(v)
-			func() {
-				defer o.Branch(own, i == len(consumers)-1)()
-				consume(rc, *own)
-			}()
+			consume(rc, *variables[i].(*T))
 		}
 	}
 }

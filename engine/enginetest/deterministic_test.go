@@ -105,6 +105,34 @@ func TestOtherFunctionsAreNamed(t *testing.T) {
 			store(engine.Map(boxed, func(b *box) purchase { return sortPrices(b.purchase) }))
 			engine.Latest(engine.Map(boxed, func(b *box) purchase { return b.purchase }), "unsorted", idOf)
 		}, []string{"another branch gets too"}},
+		"a branch sorts after it has compared a pointer": {func(s purchases) {
+			s = engine.Map(s, inOutlet)
+			store(engine.Map(s.Filter(isInOutlet), sortPrices))
+			engine.Latest(s, "unsorted", idOf)
+		}, []string{"another branch gets too", `function: +enginetest_test\.sortPrices `}},
+		"a branch sorts through a pointer, and compares another": {func(s purchases) {
+			boxed := engine.Map(s, func(p purchase) *purchase { return new(inOutlet(p)) })
+			chosen := boxed.Filter(func(p *purchase) bool { return isInOutlet(*p) })
+			store(engine.Map(chosen, func(p *purchase) purchase { return sortPrices(*p) }))
+			engine.Latest(engine.Map(boxed, func(p *purchase) purchase { return *p }), "unsorted", idOf)
+		}, []string{"another branch gets too"}},
+		"a persist sorts what another persist has kept": {func(s purchases) {
+			s = engine.Map(s, inOutlet)
+			for _, name := range []string{"one", "other"} {
+				engine.PartitionPersist(s, name, func(_ *engine.Batch, all []purchase, kept *engine.KV[int64, int64]) error {
+					defer sortPrices(all[0])
+					return kept.Set(all[0].ID, all[0].Prices[0])
+				})
+			}
+		}, []string{"step persist", "another branch gets too"}},
+		"branches append to bytes": {func(s purchases) {
+			names := engine.Map(s, func(p purchase) []byte { return append(make([]byte, 0, 16), p.Buyer...) })
+			keep := func(_ *engine.Batch, all [][]byte, kept *engine.KV[string, bool]) error {
+				return kept.Set(string(all[0]), true)
+			}
+			engine.PartitionPersist(engine.Map(names, func(b []byte) []byte { return append(b, '?') }), "asked", keep)
+			engine.PartitionPersist(engine.Map(names, func(b []byte) []byte { return append(b, '!') }), "told", keep)
+		}, []string{"append to a slice that the branches", "is 63, then 33", "also check:.*is 0, then 63"}},
 		"the clock, beside a field that does not matter": {func(s purchases) {
 			stamped := engine.Map(s, func(p purchase) purchase {
 				return purchase{ID: rand.Int64(), Prices: []int64{int64(time.Now().Year() / 100)}}
@@ -161,6 +189,15 @@ func sortedParts(s purchases) purchases {
 	return engine.Map(unordered, sortPrices)
 }
 
+// outlet is a shop that functions recognize by its address.
+var outlet = &shop{Name: "outlet"}
+
+func inOutlet(p purchase) purchase {
+	return purchase{ID: p.ID, Prices: []int64{3, 1, 2}, Shop: outlet}
+}
+
+func isInOutlet(p purchase) bool { return p.Shop == outlet }
+
 // basket has only unexported fields.
 type basket struct {
 	id     int64
@@ -188,6 +225,39 @@ func TestWhatReachesNoResultPasses(t *testing.T) {
 			s = engine.Map(s, func(p purchase) purchase { return withPrices(p, 3, 1, 2) })
 			store(engine.Map(s, sortPrices))
 			engine.Aggregate(engine.GroupBy(s, idOf), "counts", agg.Count[purchase]("n"))
+		},
+		"branches that compare a pointer, and sort different values": func(s purchases) {
+			s = engine.Map(s, func(p purchase) purchase {
+				if p.ID%2 == 0 {
+					return inOutlet(p)
+				}
+				return withPrices(p, 3, 1, 2)
+			})
+			others := s.Filter(func(p purchase) bool { return !isInOutlet(p) })
+			engine.Latest(engine.Map(s.Filter(isInOutlet), sortPrices), "outlet", idOf)
+			engine.Latest(engine.Map(others, sortPrices), "others", idOf)
+		},
+		"branches that compare pointers of the type that they modify": func(s purchases) {
+			none := new(purchase)
+			boxed := engine.Map(s, func(p purchase) *purchase {
+				if p.ID%2 == 0 {
+					return none
+				}
+				return new(inOutlet(p))
+			})
+			missing := boxed.Filter(func(p *purchase) bool { return p == none })
+			present := boxed.Filter(func(p *purchase) bool { return p != none })
+			engine.Aggregate(engine.GroupBy(missing, func(*purchase) bool { return true }), "missing", agg.Count[*purchase]("n"))
+			store(engine.Map(present, func(p *purchase) purchase { return sortPrices(*p) }))
+		},
+		"a branch that sorts a slice which two fields share": func(s purchases) {
+			type twins struct{ A, B purchase }
+			both := engine.Map(engine.Map(s, inOutlet), func(p purchase) twins { return twins{p, p} })
+			store(engine.Map(both, func(t twins) purchase {
+				sortPrices(t.A)
+				return t.B
+			}))
+			engine.Aggregate(engine.GroupBy(both, func(t twins) int64 { return t.A.ID }), "counts", agg.Count[twins]("n"))
 		},
 		"values from a pool": func(s purchases) {
 			borrowed := engine.Map(s, func(p purchase) *purchase {

@@ -50,6 +50,28 @@ type mistake struct {
 	says string
 	// sharesMemory says that the function modifies its argument. That is no mistake in an updater, which gets a copy.
 	sharesMemory bool
+	// prepare, if not nil, declares the steps that come before the function, and returns the function's stream.
+	prepare func(purchases) purchases
+}
+
+func (m mistake) input(s purchases) purchases {
+	if m.prepare == nil {
+		return s
+	}
+	return m.prepare(s)
+}
+
+// withAppendingBranch adds a branch that appends to the prices, and keeps them until the end of the batch.
+func withAppendingBranch(s purchases) purchases {
+	s = engine.Map(s, func(p purchase) purchase {
+		p.Prices = slices.Grow(slices.Clone(p.Prices), 1)
+		return p
+	})
+	tipped := engine.Map(s, func(p purchase) purchase { return withPrices(p, append(p.Prices, -1)...) })
+	engine.PartitionPersist(tipped, "tipped", func(_ *engine.Batch, all []purchase, kept *engine.KV[int64, int64]) error {
+		return kept.Set(all[0].ID, slices.Min(all[0].Prices))
+	})
+	return s
 }
 
 var (
@@ -156,6 +178,11 @@ var mistakes = []mistake{
 		wrong: func(p purchase) int64 { return weighted(append(p.Shop.Fees, p.ID)) },
 		right: func(p purchase) int64 { return weighted(append(slices.Clip(p.Shop.Fees), p.ID)) },
 		says:  "append to a slice of the row", sharesMemory: true,
+	}, {
+		name:  "append_in_branches",
+		wrong: func(p purchase) int64 { return weighted(append(p.Prices, p.ID)) },
+		right: func(p purchase) int64 { return weighted(append(slices.Clip(p.Prices), p.ID)) },
+		says:  "append to a slice that the branches", sharesMemory: true, prepare: withAppendingBranch,
 	}, {
 		name: "row",
 		wrong: func(p purchase) int64 {
@@ -335,7 +362,7 @@ func TestEachMistakeIsFoundInItsFunction(t *testing.T) {
 			}
 			for _, stage := range stages {
 				t.Run(m.name+"-"+at.name+"-"+stage.name, func(t *testing.T) {
-					build := shopping(t, stage.after, func(s purchases) { at.declare(s, "result", m.wrong) })
+					build := shopping(t, stage.after, func(s purchases) { at.declare(m.input(s), "result", m.wrong) })
 					for range runsOfEachCase() {
 						clear(buyerIDs.byName)
 						verdictOf(t, build).expectFailure(
@@ -357,6 +384,7 @@ func TestCorrectVersionsPass(t *testing.T) {
 		t.Run(stage.name, func(t *testing.T) {
 			verdictOf(t, shopping(t, stage.after, func(s purchases) {
 				for _, m := range mistakes {
+					s := m.input(s)
 					for _, at := range places {
 						at.declare(s, m.name+"_"+at.name, m.right)
 					}

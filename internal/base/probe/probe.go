@@ -61,9 +61,9 @@ type Observer interface {
 	Call(f *Function, plain reflect.Value, arguments []reflect.Value) []reflect.Value
 	// Emitted is called with a pointer to each value of a stream that comes from a single record.
 	Emitted(value any, from Record)
-	// Branch is called before one of several consumers of a stream gets a value. It takes a pointer to the value, and
-	// may replace that with a copy. done is called when the consumer has returned.
-	Branch(value any, isLast bool) (done func())
+	// Branch is called before several consumers of a stream get a value. It takes a pointer to each consumer's variable,
+	// and may replace their values with copies.
+	Branch(variables []any)
 }
 
 // Set holds the functions of one pipeline. A nil Set has none.

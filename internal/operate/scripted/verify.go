@@ -58,9 +58,8 @@ func (in *Input) Verify(ctx context.Context, build Build, o Options) (difference
 	if difference != "" {
 		return cmp.Or(elsewhere(0), difference), nil // an experiment knows the cause better
 	}
-	if f := v.suspect; f != nil && v.guarded != v.want.fingerprint {
-		located := v.locate(ctx, (*purity.Guard).Suspect, f)
-		return "the results differ if each branch gets its own copy of a value\n" + located, nil
+	if difference = v.branches(ctx); difference != "" {
+		return difference, nil
 	}
 	difference = elsewhere(v.want.fingerprint)
 	if difference != "" {
@@ -86,9 +85,8 @@ type verification struct {
 	build   Build
 	options Options
 
-	want    *outcome        // of the first run without a guard
-	guarded uint64          // the fingerprint of the run with a guard; 0 if that has failed
-	suspect *purity.Finding // see purity.Guard.Suspect
+	want    *outcome      // of the first run without a guard
+	guarded *purity.Guard // nil unless its run has found a suspect
 }
 
 // guard looks for a function that modifies shared memory. It comes first, because other runs would have data races.
@@ -98,12 +96,31 @@ func (v *verification) guard(ctx context.Context) (string, error) {
 		return "", err
 	}
 	g := purity.NewGuard(v.guardBudget(), false)
-	v.guarded, _ = v.in.Fingerprint(ctx, v.build, g) // the next run reports an error
-	v.suspect = g.Suspect()
+	v.in.Fingerprint(ctx, v.build, g) //nolint:errcheck // the next run reports an error
+	if g.Suspect() != nil {
+		v.guarded = g
+	}
 	if f := g.Finding(); f != nil {
 		return "a function modifies shared memory\n" + v.locate(ctx, (*purity.Guard).Finding, f), nil
 	}
 	return "", nil
+}
+
+// branches finds out whether a function that modifies a value changes the results of another branch.
+func (v *verification) branches(ctx context.Context) (difference string) {
+	if v.guarded == nil {
+		return ""
+	}
+	changesResults := func(copier probe.Observer) bool {
+		fingerprint, err := v.in.Fingerprint(ctx, v.build, copier)
+		return err != nil || fingerprint != v.want.fingerprint
+	}
+	separate, shared := v.guarded.Copiers(v.guardBudget())
+	if !changesResults(separate) || changesResults(shared) {
+		return ""
+	}
+	located := v.locate(ctx, (*purity.Guard).Suspect, v.guarded.Suspect())
+	return "the results differ if each branch gets its own copy of a value\n" + located
 }
 
 // guardBudget keeps the cost of a guard well below that of the other runs.

@@ -110,7 +110,7 @@ func (c *Comparer) Emitted(value any, from probe.Record) {
 }
 
 // Branch implements probe.Observer.
-func (*Comparer) Branch(any, bool) (done func()) { return func() {} }
+func (*Comparer) Branch([]any) {}
 
 // Call implements probe.Observer.
 func (c *Comparer) Call(f *probe.Function, plain reflect.Value, arguments []reflect.Value) []reflect.Value {

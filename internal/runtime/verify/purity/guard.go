@@ -2,9 +2,7 @@ package purity
 
 import (
 	"reflect"
-	"runtime"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/tridentd/tridentd/internal/base/probe"
@@ -13,8 +11,7 @@ import (
 // Guard is a probe.Observer that finds a function which modifies shared memory: a looked-up row, a value that another
 // branch gets too, or a result of its own earlier call. The run must process one task at a time.
 //
-// It gives each branch a copy of the value, so the run has the results that the pipeline would have if no branch could
-// affect another.
+// It changes no value, so the functions behave as in any other run.
 type Guard struct {
 	origins *origins // nil unless findings have their records
 
@@ -22,19 +19,31 @@ type Guard struct {
 	budget int // the number of leaves that it may still read
 	// rows has the addresses in looked-up rows. It keeps each row, so that its memory is not reused.
 	rows map[uintptr]reflect.Value
-	// branched has the addresses in the values that are in a branch, with the number of those branches.
-	branched map[uintptr]int
+	// branched has the addresses in the values that several branches have got. A branch can keep a value until the end of
+	// its batch, so they are never removed.
+	branched map[uintptr]*branchedMemory
 	previous map[*probe.Function]*call
 
-	finding, suspect *Finding
+	finding *Finding
+	// suspects modify branched memory that is in use, and appenders use its spare capacity first.
+	suspects, appenders []*Finding
+	// modified has the types of the pointers, slices and maps that lead to what those have written.
+	modified map[reflect.Type]bool
+}
+
+// branchedMemory is the memory of a leaf that several branches can reach.
+type branchedMemory struct {
+	value  any      // keeps the address from being reused
+	routes []*route // those that are not yet in Guard.modified
+	isUsed bool     // false for spare capacity that no function has written
 }
 
 // NewGuard returns a guard that stops observing when it has read about the given number of fields. If it locates, its
 // findings have their records, which takes longer.
 func NewGuard(fields int, locates bool) *Guard {
 	g := &Guard{
-		budget: fields, rows: map[uintptr]reflect.Value{}, branched: map[uintptr]int{},
-		previous: map[*probe.Function]*call{},
+		budget: fields, rows: map[uintptr]reflect.Value{}, branched: map[uintptr]*branchedMemory{},
+		previous: map[*probe.Function]*call{}, modified: map[reflect.Type]bool{},
 	}
 	if locates {
 		g.origins = new(origins)
@@ -49,12 +58,12 @@ func (g *Guard) Finding() *Finding {
 	return g.finding
 }
 
-// Suspect returns the first modification of a value that other branches share, or nil. It is a fault if the results of
-// the run differ from those without the guard.
+// Suspect returns the first modification of a value that other branches share, or nil. Whether that is a fault shows in
+// the runs of [Guard.Copiers].
 func (g *Guard) Suspect() *Finding {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.suspect
+	return firstOf(slices.Concat(g.suspects, g.appenders))
 }
 
 func (g *Guard) isActive() bool { return g.budget > 0 && g.finding == nil }
@@ -66,11 +75,23 @@ func (g *Guard) read(fill func(*snapshot) *snapshot) *snapshot {
 	return s
 }
 
-func (g *Guard) readValue(v reflect.Value) *snapshot {
-	return g.read(func(s *snapshot) *snapshot {
-		s.add("", v)
-		return s
-	})
+// readArguments is read for the arguments of a call, with the spare capacity of all shared slices.
+func (g *Guard) readArguments(c *guardedCall) *snapshot {
+	s := c.readValues(&snapshot{readsSpare: g.isShared})
+	g.budget -= len(s.leaves)
+	return s
+}
+
+// readWithSpare is read for a value, with the spare capacity of all its slices.
+func (g *Guard) readWithSpare(v reflect.Value) *snapshot {
+	s := &snapshot{readsSpare: func(uintptr) bool { return true }}
+	s.add("", v)
+	g.budget -= len(s.leaves)
+	return s
+}
+
+func (g *Guard) isShared(address uintptr) bool {
+	return g.isInRow(address) || g.branched[address] != nil
 }
 
 func (g *Guard) isInRow(address uintptr) bool {
@@ -88,37 +109,25 @@ func (g *Guard) Emitted(value any, from probe.Record) {
 }
 
 // Branch implements probe.Observer.
-func (g *Guard) Branch(value any, isLast bool) (done func()) {
+func (g *Guard) Branch(variables []any) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	v := reflect.ValueOf(value).Elem()
+	v := reflect.ValueOf(variables[0]).Elem()
 	if !g.isActive() || !hasReferences(v.Type()) {
-		return func() {}
+		return
 	}
-	// Reading a copy leaves out the memory of the variable itself.
-	own := g.readValue(reflect.ValueOf(v.Interface()))
-	if !isLast && !own.isCut {
-		copier{keeps: g.isInRow}.unshare(v, false)
-		own = g.readValue(reflect.ValueOf(v.Interface()))
-	}
-	count := func(n int) {
-		for _, l := range own.leaves {
-			addCount(g.branched, l.address, n)
+	value := v.Interface() // a copy, which leaves out the memory of the variable itself
+	for _, l := range g.readWithSpare(reflect.ValueOf(value)).leaves {
+		if l.address == 0 {
+			continue
 		}
-	}
-	count(1)
-	return func() {
-		g.mu.Lock()
-		defer g.mu.Unlock()
-		count(-1)
-		runtime.KeepAlive(value) // its addresses must not be reused before
-	}
-}
-
-func addCount(counts map[uintptr]int, address uintptr, n int) {
-	counts[address] += n
-	if address == 0 || counts[address] == 0 {
-		delete(counts, address)
+		memory := g.branched[l.address]
+		if memory == nil {
+			memory = &branchedMemory{value: value}
+			g.branched[l.address] = memory
+		}
+		memory.routes = append(memory.routes, l.via)
+		memory.isUsed = memory.isUsed || !isSpare(l.Path)
 	}
 }
 
@@ -161,7 +170,7 @@ func (g *Guard) begin(c *guardedCall) bool {
 	if row := c.arguments[len(c.arguments)-1]; c.function.TakesRow && !row.IsNil() && !g.isInRow(row.Pointer()) {
 		g.addRow(row)
 	}
-	c.before = g.read(c.readValues)
+	c.before = g.readArguments(c)
 	c.previous = g.previous[c.function]
 	if c.previous != nil {
 		c.previousResults = g.read(c.previous.readResults)
@@ -174,11 +183,8 @@ func (g *Guard) begin(c *guardedCall) bool {
 }
 
 func (g *Guard) addRow(row reflect.Value) {
-	s := snapshot{readsSpare: func(uintptr) bool { return true }}
-	s.add("", row)
-	g.budget -= len(s.leaves)
 	g.rows[row.Pointer()] = row
-	for _, l := range s.leaves {
+	for _, l := range g.readWithSpare(row).leaves {
 		if l.address != 0 {
 			g.rows[l.address] = row
 		}
@@ -189,25 +195,46 @@ func (g *Guard) addRow(row reflect.Value) {
 func (g *Guard) checkArguments(c *guardedCall) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	isShared := func(l leaf) bool { return g.isInRow(l.address) || g.branched[l.address] > 0 }
+	isShared := func(l leaf) bool { return g.isShared(l.address) }
 	if g.finding != nil || !slices.ContainsFunc(c.before.leaves, isShared) {
 		return
 	}
-	for _, changed := range changes(c.before.leaves, g.read(c.readValues).leaves) {
+	for _, changed := range changes(c.before.leaves, g.readArguments(c).leaves) {
 		switch {
 		case g.isInRow(changed.address):
 			g.finding = c.modifiesRow(changed)
 			return
-		case g.branched[changed.address] > 0 && g.suspect == nil:
-			g.suspect = c.modifiesBranches(changed)
+		case g.branched[changed.address] != nil:
+			g.addSuspect(c, changed)
 		}
 	}
+}
+
+// addSuspect notes that a call has changed branched memory.
+func (g *Guard) addSuspect(c *guardedCall, changed change) {
+	memory := g.branched[changed.address]
+	for _, r := range memory.routes {
+		for ; r != nil; r = r.outer {
+			g.modified[r.reference] = true
+		}
+	}
+	memory.routes = nil
+	isSame := func(f *Finding) bool { return f.function == c.function }
+	switch {
+	case slices.ContainsFunc(g.suspects, isSame):
+	case memory.isUsed:
+		g.appenders = slices.DeleteFunc(g.appenders, isSame)
+		g.suspects = append(g.suspects, c.modifiesBranches(changed))
+	case !slices.ContainsFunc(g.appenders, isSame):
+		g.appenders = append(g.appenders, c.modifiesBranches(changed))
+	}
+	memory.isUsed = true
 }
 
 func (c *guardedCall) modifiesRow(changed change) *Finding {
 	f := newFinding(c.function, "modifies a row that was looked up", c.record, c.text, changed)
 	f.Cause = "all values with that key share the row; modify a copy"
-	if strings.Contains(changed.path, spareSuffix) {
+	if isSpare(changed.path) {
 		f.Cause = "append to a slice of the row, which all values with that key share; use slices.Concat"
 	}
 	return f
@@ -216,6 +243,9 @@ func (c *guardedCall) modifiesRow(changed change) *Finding {
 func (c *guardedCall) modifiesBranches(changed change) *Finding {
 	f := newFinding(c.function, "modifies a value that another branch gets too", c.record, c.text, changed)
 	f.Cause = "the branches of a stream share the slices, maps and pointers of each value; modify a copy"
+	if isSpare(changed.path) {
+		f.Cause = "append to a slice that the branches of a stream share; use slices.Concat"
+	}
 	return f
 }
 

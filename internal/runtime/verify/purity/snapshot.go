@@ -17,6 +17,13 @@ type leaf struct {
 	Path, Text string
 	// address is that of the memory which holds the leaf. It is 0 if the leaf is copied with the value.
 	address uintptr
+	via     *route
+}
+
+// route lists the types of the pointers, slices and maps that lead to a leaf, from the innermost one.
+type route struct {
+	reference reflect.Type
+	outer     *route
 }
 
 // snapshot is the content of some values at one moment. It follows pointers, and has the entries of maps in key order.
@@ -51,6 +58,7 @@ type place struct {
 	address uintptr // of the closest enclosing memory that has one
 	depth   int
 	pointee bool // the value is what a pointer points to, or a field of that
+	via     *route
 }
 
 func (p place) at(suffix string) place {
@@ -62,7 +70,7 @@ func (p place) at(suffix string) place {
 func (s *snapshot) add(path string, v reflect.Value) { s.walk(v, place{path: path}) }
 
 func (s *snapshot) put(p place, text string) {
-	s.leaves = append(s.leaves, leaf{p.path, text, p.address})
+	s.leaves = append(s.leaves, leaf{p.path, text, p.address, p.via})
 }
 
 func (s *snapshot) walk(v reflect.Value, p place) {
@@ -72,6 +80,9 @@ func (s *snapshot) walk(v reflect.Value, p place) {
 	}
 	if v.CanAddr() && v.Type().Size() > 0 {
 		p.address = v.UnsafeAddr()
+	}
+	if k := v.Kind(); k == reflect.Pointer || k == reflect.Slice || k == reflect.Map {
+		p.via = &route{v.Type(), p.via}
 	}
 	switch v.Kind() {
 	case reflect.Invalid:
@@ -127,16 +138,16 @@ func (s *snapshot) list(v reflect.Value, p place) {
 		p.pointee = false
 		s.arrays = append(s.arrays, span{v.Pointer(), v.Pointer() + uintptr(v.Cap())*element.Size()})
 	}
-	if isSlice && element.Kind() == reflect.Uint8 && v.Len() > 0 {
+	n := v.Len()
+	if isSlice && element.Kind() == reflect.Uint8 && n > 0 {
 		p.address = v.Pointer()
 		s.put(p, strconv.Quote(string(v.Bytes())))
-		return
+	} else {
+		for i := 0; i < n && !s.isCut; i++ {
+			s.walk(v.Index(i), p.at("["+strconv.Itoa(i)+"]"))
+		}
+		s.putLength(p, n)
 	}
-	n := v.Len()
-	for i := 0; i < n && !s.isCut; i++ {
-		s.walk(v.Index(i), p.at("["+strconv.Itoa(i)+"]"))
-	}
-	s.putLength(p, n)
 	if isSlice && v.Cap() > n && s.readsSpare != nil {
 		if next := v.Slice(0, n+1).Index(n); s.readsSpare(next.UnsafeAddr()) {
 			s.walk(next, p.at("["+strconv.Itoa(n)+"]"+spareSuffix))
@@ -225,6 +236,9 @@ func (s *snapshot) text() string {
 func (l leaf) isDetail() bool {
 	return strings.HasPrefix(l.Path, "len(") || strings.HasSuffix(l.Path, zoneSuffix)
 }
+
+// isSpare reports whether a path leads to an element after the end of a slice.
+func isSpare(path string) bool { return strings.Contains(path, spareSuffix) }
 
 // covers reports whether an address belongs to the values.
 func (s *snapshot) covers(address uintptr) bool {
