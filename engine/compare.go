@@ -3,27 +3,31 @@ package engine
 import (
 	"cmp"
 	"reflect"
+
+	"github.com/tridentd/tridentd/internal/base/probe"
 )
 
 // BatchMin emits the least value of each batch that has any. compare is as for slices.SortFunc. Of equal values it
 // emits the first by source id, topic, partition and offset. All fields of T must be exported. If compare panics, the
 // later value is a bad record; the first value is compared with itself.
 func (s Stream[T]) BatchMin(compare func(a, b T) int) Stream[T] {
-	return move(s, extreme{kind: "batch_min", compare: compareBoxed(compare)})
+	return move(s, extreme{kind: "batch_min", compare: compareBoxed(s.p, "batch_min", compare)})
 }
 
 // BatchMax is like [Stream.BatchMin] for the greatest value.
 func (s Stream[T]) BatchMax(compare func(a, b T) int) Stream[T] {
-	return move(s, extreme{kind: "batch_max", compare: compareBoxed(compare), greatest: true})
+	return move(s, extreme{kind: "batch_max", compare: compareBoxed(s.p, "batch_max", compare), greatest: true})
 }
 
 // BatchMinBy emits the first value of each batch for which by is least. NaN is less than any number.
 func BatchMinBy[N cmp.Ordered, T any](s Stream[T], by func(T) N) Stream[T] {
+	s.p.watch(new("batch_min"), probe.Func1(&by))
 	return s.BatchMin(func(a, b T) int { return cmp.Compare(by(a), by(b)) })
 }
 
 // BatchMaxBy emits the first value of each batch for which by is greatest.
 func BatchMaxBy[N cmp.Ordered, T any](s Stream[T], by func(T) N) Stream[T] {
+	s.p.watch(new("batch_max"), probe.Func1(&by))
 	return s.BatchMax(func(a, b T) int { return cmp.Compare(by(a), by(b)) })
 }
 

@@ -41,10 +41,12 @@ func LatestEntries[K comparable, V any](s Stream[codec.Entry[K, V]], name string
 // bring the key back. For Capture, f gets the whole row, including the values that an update has not sent again.
 func (t Table[K, V]) Remove(f func(V) bool) Table[K, V] {
 	s := t.rows
-	switch {
-	case s == nil:
+	if s == nil {
 		t.needsLatest("Remove")
 		return t
+	}
+	f = watchedAs(t.p, "condition", new("table "+t.name), f)
+	switch {
 	case s.refuses("Remove"):
 		return t
 	case s.remove != nil:

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
+	"github.com/tridentd/tridentd/internal/base/probe"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/state"
@@ -19,8 +20,8 @@ import (
 type Measure[T any] struct {
 	column    state.Column
 	function  aggfunc.Call
-	arguments []func(dst []byte, row T) ([]byte, error)
-	where     func(T) bool   // nil for all rows
+	arguments []unboundEncoder[T]
+	where     []func(T) bool // all must hold
 	kept      reflect.Type   // of the first argument; nil if the schema describes it
 	sortedBy  []reflect.Type // see Order.goTypes
 	err       error
@@ -31,14 +32,12 @@ type Measure[T any] struct {
 func (m Measure[T]) Where(f func(T) bool) Measure[T] {
 	if m.function.Func == aggfunc.Count {
 		m.function = aggfunc.Call{Func: aggfunc.CountIf, Type: "bool", Args: 1}
-		m.arguments = append(m.arguments, func(dst []byte, _ T) ([]byte, error) {
-			return value.AppendBinary(dst, value.BoolOf(true)), nil
+		m.arguments = append(m.arguments, func(func(*probe.Function)) rowEncoder[T] {
+			return func(dst []byte, _ T) ([]byte, error) { return value.AppendBinary(dst, value.BoolOf(true)), nil }
 		})
 	}
-	earlier := m.where
-	m.where = f
-	if earlier != nil {
-		m.where = func(row T) bool { return earlier(row) && f(row) }
+	if f != nil {
+		m.where = append(slices.Clip(m.where), f)
 	}
 	return m
 }
@@ -68,16 +67,49 @@ func describeMeasures[T any](measures []Measure[T]) (functions []aggfunc.Call, c
 	return functions, columns
 }
 
+// boundMeasure has the functions of a measure in one step.
+type boundMeasure[T any] struct {
+	name      string
+	arguments []rowEncoder[T]
+	where     []func(T) bool
+}
+
+// bindMeasures lets a determinism check observe the functions of a step's measures. These must be valid.
+func bindMeasures[T any](p *Pipeline, step string, measures []Measure[T]) (all []boundMeasure[T]) {
+	for _, m := range measures {
+		watch := func(f *probe.Function) { p.watchAs("measure "+m.column.Name, &step, f) }
+		bound := boundMeasure[T]{name: m.column.Name, where: slices.Clone(m.where)}
+		for i := range bound.where {
+			watch(probe.Func1(&bound.where[i]))
+		}
+		for _, argument := range m.arguments {
+			bound.arguments = append(bound.arguments, argument(watch))
+		}
+		all = append(all, bound)
+	}
+	return all
+}
+
+// skips reports whether a row fails one of the measure's conditions.
+func (m *boundMeasure[T]) skips(row T) bool {
+	for _, holds := range m.where {
+		if !holds(row) {
+			return true
+		}
+	}
+	return false
+}
+
 // appendArguments appends the arguments that a row has for each measure.
-func appendArguments[T any](dst []byte, measures []Measure[T], row T) (_ []byte, err error) {
+func appendArguments[T any](dst []byte, measures []boundMeasure[T], row T) (_ []byte, err error) {
 	for i := range measures {
 		m := &measures[i]
-		skip := m.where != nil && !m.where(row)
+		skip := m.skips(row)
 		for _, argument := range m.arguments {
 			if skip {
 				dst = value.AppendBinary(dst, value.NullValue())
 			} else if dst, err = argument(dst, row); err != nil {
-				return dst, fmt.Errorf("%s: %w", m.column.Name, err)
+				return dst, fmt.Errorf("%s: %w", m.name, err)
 			}
 		}
 	}
@@ -113,7 +145,7 @@ func withArgument[T, V any](m Measure[T], f func(T) V) Measure[T] {
 	if m.function.Args == 1 && mayHaveFields {
 		m.kept = reflect.TypeFor[V]()
 	}
-	m.arguments = append(m.arguments, func(dst []byte, row T) ([]byte, error) { return cell.Encode(dst, f(row)) })
+	m.arguments = append(m.arguments, encoderOf(f, cell.Encode))
 	return m
 }
 
@@ -123,8 +155,14 @@ func withAddend[T any, N agg.Number](m Measure[T], f func(T) N) Measure[T] {
 	if m.function.Type != "int" {
 		return m
 	}
-	encode := m.arguments[0]
-	m.arguments[0] = func(dst []byte, row T) ([]byte, error) {
+	addend := m.arguments[0]
+	m.arguments[0] = func(watch func(*probe.Function)) rowEncoder[T] { return onlyInt64(addend(watch)) }
+	return m
+}
+
+// onlyInt64 makes an encoder of one integer fail if that does not fit an int64.
+func onlyInt64[T any](encode rowEncoder[T]) rowEncoder[T] {
+	return func(dst []byte, row T) ([]byte, error) {
 		out, err := encode(dst, row)
 		if err != nil {
 			return dst, err
@@ -135,7 +173,6 @@ func withAddend[T any, N agg.Number](m Measure[T], f func(T) N) Measure[T] {
 		}
 		return out, err
 	}
-	return m
 }
 
 // Count counts the rows. With [Measure.Where] it counts those that meet a condition.
@@ -240,9 +277,12 @@ func withOrder[T any](m Measure[T], order Order[T]) Measure[T] {
 	}
 	m.sortedBy = order.goTypes
 	m.function.Args++
-	m.arguments = append(m.arguments, func(dst []byte, row T) ([]byte, error) {
-		values, err := order.encode(nil, row)
-		return value.AppendBinary(dst, value.BytesOf(opstate.ByValues(order.descending).AppendSortKey(nil, values))), err
+	m.arguments = append(m.arguments, func(watch func(*probe.Function)) rowEncoder[T] {
+		encode := order.encoder(watch)
+		return func(dst []byte, row T) ([]byte, error) {
+			values, err := encode(nil, row)
+			return value.AppendBinary(dst, value.BytesOf(opstate.ByValues(order.descending).AppendSortKey(nil, values))), err
+		}
 	})
 	return m
 }

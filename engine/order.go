@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/probe"
 	"github.com/tridentd/tridentd/internal/base/value"
 )
 
@@ -15,7 +16,7 @@ type Order[T any] struct {
 	types      []string       // of the sort values
 	goTypes    []reflect.Type // of the results of the functions
 	descending []bool         // for each sort value
-	encode     func(dst []byte, row T) ([]byte, error)
+	encoder    unboundEncoder[T]
 	err        error
 }
 
@@ -31,7 +32,7 @@ func orderBy[T any, V comparable](f func(T) V, descending bool) Order[T] {
 	codec, errRow := value.RowOf[V]()
 	o := Order[T]{goTypes: []reflect.Type{reflect.TypeFor[V]()}, err: cmp.Or(errKey, errRow)}
 	if o.err == nil {
-		o.encode = func(dst []byte, row T) ([]byte, error) { return codec.Encode(dst, f(row)) }
+		o.encoder = encoderOf(f, codec.Encode)
 		for _, c := range codec.Columns() {
 			o.types = append(o.types, c.Type)
 			o.descending = append(o.descending, descending)
@@ -45,18 +46,27 @@ func (o Order[T]) Then(next Order[T]) Order[T] {
 	return Order[T]{
 		types: slices.Concat(o.types, next.types), descending: slices.Concat(o.descending, next.descending),
 		goTypes: slices.Concat(o.goTypes, next.goTypes),
-		encode: func(dst []byte, row T) (_ []byte, err error) {
-			if dst, err = o.encode(dst, row); err != nil {
-				return dst, err
+		encoder: func(watch func(*probe.Function)) rowEncoder[T] {
+			first := o.encoder(watch)
+			second := next.encoder(watch)
+			return func(dst []byte, row T) (_ []byte, err error) {
+				if dst, err = first(dst, row); err != nil {
+					return dst, err
+				}
+				return second(dst, row)
 			}
-			return next.encode(dst, row)
 		},
 		err: cmp.Or(o.check(), next.check()),
 	}
 }
 
+// encoderIn returns the encoder of the sort values for a step. The order must be valid.
+func (o Order[T]) encoderIn(p *Pipeline, step string) rowEncoder[T] {
+	return o.encoder(func(f *probe.Function) { p.watchAs("order", &step, f) })
+}
+
 func (o Order[T]) check() error {
-	if o.err == nil && o.encode == nil {
+	if o.err == nil && o.encoder == nil {
 		return errors.New("the order is the zero value; make it with engine.Ascending or engine.Descending")
 	}
 	return o.err

@@ -46,7 +46,7 @@ func Over[R any, K comparable, T any](
 	g Grouped[K, T], name string, frame Frame, measures ...Measure[T],
 ) Stream[Framed[T, R]] {
 	o := newOperator(name, inputOf(g.s))
-	w, err := newOverWindow[R](o.p, frame, measures)
+	w, err := newOverWindow[R](o.p, "over "+name, frame, measures)
 	switch {
 	case g.windows != nil:
 		err = errors.New("the stream is grouped by window; use GroupBy")
@@ -133,7 +133,7 @@ func OverRows[R any, K comparable, T any](
 	g GroupedRows[K, T], name string, order Order[T], frame Frame, measures ...Measure[T],
 ) Updating[Framed[T, R]] {
 	o := newOperator(name, inputOf(g.u.s))
-	w, err := newOverWindow[R](o.p, frame, measures)
+	w, err := newOverWindow[R](o.p, "over "+name, frame, measures)
 	err = cmp.Or(err, order.check())
 	if err == nil && (frame.Range > 0 || frame.Retention > 0) && !order.beginsWithTime() {
 		err = errors.New("a frame with a Range or a Retention needs an order that begins with Ascending of a time.Time")
@@ -157,8 +157,9 @@ func OverRows[R any, K comparable, T any](
 	o.defineStates()
 	storeMeasures(o.stores(reflect.TypeFor[K]()).rows(reflect.TypeFor[T]()).sortedBy("", order.goTypes), measures)
 	o.e.KeyColumns = g.codec.Columns()
+	encodeOrder := order.encoderIn(o.p, "over "+name)
 	sendChanges(g.u, o, keyEncoder(g.codec, g.key), func(_ *rec, dst []byte, row T) (_ []byte, err error) {
-		if dst, err = order.encode(dst, row); err != nil {
+		if dst, err = encodeOrder(dst, row); err != nil {
 			return dst, err
 		}
 		return w.encode(dst, row)
@@ -192,13 +193,15 @@ func OverRows[R any, K comparable, T any](
 // values, which the caller writes, the arguments of the measures, and the row itself.
 type overWindow[T, R any] struct {
 	frame       over.Frame
-	measures    []Measure[T]
+	measures    []boundMeasure[T]
 	arguments   int // of all measures
 	wire        *value.Wire[T]
 	decodeCells func(cells []byte, dst *R) error
 }
 
-func newOverWindow[R, T any](p *Pipeline, f Frame, measures []Measure[T]) (_ *overWindow[T, R], err error) {
+func newOverWindow[R, T any](
+	p *Pipeline, step string, f Frame, measures []Measure[T],
+) (_ *overWindow[T, R], err error) {
 	if f.Rows < 0 || f.Range < 0 || f.Rows > 0 && f.Range > 0 {
 		return nil, fmt.Errorf("the frame is {Rows:%d Range:%s}; set at most one of these fields, to a positive value", f.Rows, f.Range)
 	}
@@ -207,7 +210,8 @@ func newOverWindow[R, T any](p *Pipeline, f Frame, measures []Measure[T]) (_ *ov
 	}
 	functions, columns := describeMeasures(measures)
 	w := &overWindow[T, R]{
-		frame: over.Frame{Functions: functions, Rows: int64(f.Rows), Range: int64(f.Range)}, measures: measures,
+		frame:    over.Frame{Functions: functions, Rows: int64(f.Rows), Range: int64(f.Range)},
+		measures: bindMeasures(p, step, measures),
 	}
 	for _, fn := range functions {
 		w.arguments += fn.Args

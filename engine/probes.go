@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"time"
+
 	"github.com/tridentd/tridentd/internal/base/aggport"
 	"github.com/tridentd/tridentd/internal/base/probe"
 )
@@ -35,8 +37,37 @@ func (p *Pipeline) watchAs(role string, step *string, f *probe.Function) {
 
 // watchedKey is watchKey for a step that copies its function. It costs an additional call for each value.
 func watchedKey[T, K any](p *Pipeline, step *string, key func(T) K) func(T) K {
-	p.watchKey(step, probe.Func1(&key))
-	return func(v T) K { return key(v) }
+	return watchedAs(p, "key function", step, key)
+}
+
+// watchedTime is watchedKey for a function that returns the time of a row.
+func watchedTime[T any](p *Pipeline, step *string, at func(T) time.Time) func(T) time.Time {
+	return watchedAs(p, "time function", step, at)
+}
+
+// watchedAs is watchedKey for any role. It returns nil if f is nil.
+func watchedAs[T, R any](p *Pipeline, role string, step *string, f func(T) R) func(T) R {
+	if f == nil {
+		return nil
+	}
+	p.watchAs(role, step, probe.Func1(&f))
+	return func(v T) R { return f(v) }
+}
+
+// rowEncoder appends values that the user's functions compute from a row.
+type rowEncoder[T any] func(dst []byte, row T) ([]byte, error)
+
+// unboundEncoder makes a rowEncoder for one step, and passes its functions to watch. Measures and orders hold these,
+// because several pipelines can share them, and a check must not replace the functions of another pipeline.
+type unboundEncoder[T any] func(watch func(*probe.Function)) rowEncoder[T]
+
+// encoderOf returns an unboundEncoder of the results of f.
+func encoderOf[T, V any](f func(T) V, encode func(dst []byte, v V) ([]byte, error)) unboundEncoder[T] {
+	return func(watch func(*probe.Function)) rowEncoder[T] {
+		own := f
+		watch(probe.Func1(&own))
+		return func(dst []byte, row T) ([]byte, error) { return encode(dst, own(row)) }
+	}
 }
 
 // observable returns a replacement for plain, which passes a value to each of the consumers. It reports the value and

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/probe"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/roworder"
@@ -16,11 +17,12 @@ import (
 // If compare panics when a value is compared with itself, that value is a bad record. If it panics only for two
 // different values, none of the batch's values are emitted, and together they count as one bad row.
 func (s Stream[T]) BatchSort(compare func(a, b T) int) Stream[T] {
-	return move(s, batchSort{compareBoxed(compare)})
+	return move(s, batchSort{compareBoxed(s.p, "batch_sort", compare)})
 }
 
 // compareBoxed adapts a comparison to boxed values.
-func compareBoxed[T any](compare func(a, b T) int) func(a, b any) int {
+func compareBoxed[T any](p *Pipeline, step string, compare func(a, b T) int) func(a, b any) int {
+	p.watch(&step, probe.Func2(&compare))
 	return func(a, b any) int { return compare(*a.(*T), *b.(*T)) }
 }
 
@@ -47,6 +49,7 @@ func (s batchSort) sort(t *rowsTask[any], vals []any, rows []row) []row {
 
 // BatchSortBy sorts the values of each batch by a key, stably and in ascending order. NaN is less than any number.
 func BatchSortBy[N cmp.Ordered, T any](s Stream[T], by func(T) N) Stream[T] {
+	s.p.watch(new("batch_sort"), probe.Func1(&by))
 	return s.BatchSort(func(a, b T) int { return cmp.Compare(by(a), by(b)) })
 }
 

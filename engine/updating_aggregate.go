@@ -61,11 +61,12 @@ func aggregateRows[K comparable, T any](g GroupedRows[K, T], name string, total 
 	storeMeasures(o.stores(reflect.TypeFor[K]()), measures)
 	p.report.countsUpdates(name, o.trail)
 	o.e.KeyColumns = g.codec.Columns()
+	bound := bindMeasures(p, "aggregate "+name, measures)
 	sendChanges(g.u, o, keyEncoder(g.codec, g.key), func(rc *rec, dst []byte, row T) ([]byte, error) {
 		if a.TTL > 0 {
 			dst = aggregate.AppendStamp(dst, rc.tc.Batch, a.expiry.timeOf(rc))
 		}
-		return appendArguments(dst, measures, row)
+		return appendArguments(dst, bound, row)
 	})
 	return s
 }

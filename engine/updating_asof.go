@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/probe"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/format/plantext"
 	"github.com/tridentd/tridentd/internal/op/asof"
@@ -39,7 +40,10 @@ func LookupRowsAsOf[T any, K comparable, V, R any](
 	o.p.report.updating(name, "the whole row")
 	o.p.report.dependsOnBatches(&name, lateByBatches)
 	o.e.KeyColumns = t.moving.Schema.Key
-	sendChanges(withinHistory(u, o, l.table, at), o,
+	label := "lookup " + name
+	o.p.watchKey(&label, probe.Func1(&key))
+	o.p.watch(&label, probe.Func2(&f))
+	sendChanges(withinHistory(u, o, l.table, watchedTime(o.p, &label, at)), o,
 		keyEncoder(l.keys, func(r rowAt[T]) K { return key(r.row) }),
 		func(_ *rec, dst []byte, r rowAt[T]) ([]byte, error) {
 			return l.wire.Append(value.AppendBinary(dst, value.TimeOf(r.at)), &r.row)

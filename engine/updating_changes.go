@@ -60,6 +60,7 @@ func Upserts[K comparable, T any](u Updating[T], name string, key func(T) K) Str
 		return outputOf[Change[T]](o)
 	}
 	o.p.report.dependsOnBatches(&name, perBatchEvents)
+	key = watchedKey(o.p, new("upserts "+name), key)
 	return changesOf(u, o, reflect.TypeFor[K](), keys.Columns(), keyEncoder(keys, key))
 }
 

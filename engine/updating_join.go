@@ -111,6 +111,12 @@ func joinRows[K comparable, A, B, R any](
 	label := "join " + name
 	keyA = watchedKey(o.p, &label, keyA)
 	keyB = watchedKey(o.p, &label, keyB)
+	j.atA = watchedTime(o.p, &label, j.atA)
+	j.atB = watchedTime(o.p, &label, j.atB)
+	j.where = slices.Clone(j.where) // other joins can have the same Matching
+	for i := range j.where {
+		o.p.watchAs("condition", &label, probe.Func2(&j.where[i]))
+	}
 	function := probe.Func2(&j.f)
 	if j.declared != nil {
 		function.Declared = []any{j.declared}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -30,8 +31,8 @@ type Matching[K comparable, A, B any] struct {
 
 // matching holds the conditions of a match other than equal keys.
 type matching[A, B any] struct {
-	nulls string          // empty unless the user has chosen
-	where func(A, B) bool // nil for all pairs
+	nulls string            // empty unless the user has chosen
+	where []func(A, B) bool // all must hold; nil for all pairs
 
 	between   *join.Bounds // nil unless the times must match
 	atA       func(A) time.Time
@@ -82,10 +83,8 @@ func (m Matching[K, A, B]) NullsEqual() Matching[K, A, B] {
 // only on the two rows, because it is called again when one of them is retracted. If it panics, the pair does not match
 // and is a bad record.
 func (m Matching[K, A, B]) Where(f func(a A, b B) bool) Matching[K, A, B] {
-	earlier := m.where
-	m.where = f
-	if earlier != nil {
-		m.where = func(a A, b B) bool { return earlier(a, b) && f(a, b) }
+	if f != nil {
+		m.where = append(slices.Clip(m.where), f)
 	}
 	return m
 }
@@ -171,14 +170,15 @@ func canBeNull[K comparable](keys *value.Codec[K]) bool {
 }
 
 // pairCondition returns the join.Condition of Matching.Where.
-func pairCondition[A, B any](name string, where func(A, B) bool, wireA *value.Wire[A], wireB *value.Wire[B]) join.Condition {
+func pairCondition[A, B any](name string, where []func(A, B) bool, wireA *value.Wire[A], wireB *value.Wire[B]) join.Condition {
 	return func(c *plan.KeyContext, left, right []byte, pairs int64) (matches bool, _ error) {
 		a, errA := decodeWire(wireA, left)
 		b, errB := decodeWire(wireB, right)
 		if err := cmp.Or(errA, errB); err != nil {
 			return false, err
 		}
-		cause := catch(func() { matches = where(a, b) })
+		fails := func(holds func(A, B) bool) bool { return !holds(a, b) }
+		cause := catch(func() { matches = !slices.ContainsFunc(where, fails) })
 		switch {
 		case cause == nil:
 			return matches, nil

@@ -133,8 +133,9 @@ func selectRows[K comparable, T, R any](
 		o.p.report.updating(name, "the whole row")
 	}
 	o.e.KeyColumns = g.codec.Columns()
+	encodeOrder := order.encoderIn(o.p, ranks.kind+" "+name)
 	sendChanges(g.u, o, keyEncoder(g.codec, g.key), func(_ *rec, dst []byte, row T) (_ []byte, err error) {
-		if dst, err = order.encode(dst, row); err != nil {
+		if dst, err = encodeOrder(dst, row); err != nil {
 			return dst, err
 		}
 		return wire.Append(dst, &row)

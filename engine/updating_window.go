@@ -73,6 +73,9 @@ func AggregateWindows[K comparable, T any](
 		o.windowKeyBytes = windowKeyBytes(fixed)
 	}
 	o.e.KeyColumns = g.codec.Columns()
+	label := "aggregate " + name
+	bound := bindMeasures(p, label, measures)
+	w.at = watchedTime(p, &label, w.at)
 	sendChanges(w.spread(g.u, name), o,
 		func(_ *rec, dst []byte, r windowedRow[T]) ([]byte, error) {
 			if fixed != nil {
@@ -89,7 +92,7 @@ func AggregateWindows[K comparable, T any](
 			default:
 				dst = aggregate.AppendSessionTime(r.lateness.AppendHead(dst, r.identity), r.at, nil)
 			}
-			return appendArguments(dst, measures, r.row)
+			return appendArguments(dst, bound, r.row)
 		})
 	return s
 }

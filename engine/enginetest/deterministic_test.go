@@ -2,6 +2,7 @@ package enginetest_test
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"math/rand/v2"
 	"os"
@@ -12,6 +13,8 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/codec"
+	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
 	"github.com/tridentd/tridentd/internal/operate/retest"
@@ -291,14 +294,23 @@ func TestAPipelineThatDiffersBetweenProcessesPasses(t *testing.T) {
 	}
 }
 
-func TestAClockWithWhichTheBatchesFailIsLogged(t *testing.T) {
-	expiring := func(p purchase) int64 {
-		if time.Now().Year() > 2100 {
-			panic("the certificate has expired")
-		}
-		return p.ID
+// signed is a record that cannot be decoded in the far future. No check observes a decoder.
+type signed struct{ ID int64 }
+
+func (*signed) UnmarshalJSON([]byte) error {
+	if time.Now().Year() > 2100 {
+		return errors.New("the certificate has expired")
 	}
-	v := verdictOf(t, inSource(t, func(s purchases) { store(engine.BatchSortBy(s, expiring)) }))
+	return nil
+}
+
+func TestAClockWithWhichTheBatchesFailIsLogged(t *testing.T) {
+	v := verdictOf(t, func() *engine.Pipeline {
+		p := engine.New("signed")
+		s := engine.From(p, "purchases", file.Paths("purchases.jsonl"), codec.StdJSON[signed]())
+		engine.Latest(s, "stored", func(s signed) int64 { return s.ID })
+		return p
+	})
 	isExplained := len(v.logs) == 1 && strings.HasPrefix(v.logs[0], "not checked: the clock") &&
 		strings.Contains(v.logs[0], "the certificate has expired")
 	if len(v.failures) > 0 || !isExplained {

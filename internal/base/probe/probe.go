@@ -23,6 +23,8 @@ type Function struct {
 	Role string
 	// Site is the user's call that has declared the step, as usercode.CallSite returns it.
 	Site string
+	// Number distinguishes the functions that have the same role and site, such as closures of one function literal.
+	Number int
 	// Declared has the user's functions. It differs from the variable if that holds an adapter.
 	Declared []any
 	// TakesRow says that the last argument is a looked-up row, which other calls get too.
@@ -84,6 +86,11 @@ func (s *Set) Add(f *Function) {
 	}
 	if s != nil && !usercode.IsEngineFunction(f.Declared[0]) {
 		f.Site = usercode.CallSite()
+		for _, earlier := range s.functions {
+			if earlier.Site == f.Site && earlier.Role == f.Role {
+				f.Number++
+			}
+		}
 		s.functions = append(s.functions, f)
 	}
 }

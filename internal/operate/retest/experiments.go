@@ -159,6 +159,6 @@ func (s subject) try(e experiment) (difference string) {
 		return ""
 	}
 	return fmt.Sprintf("%s\n  varied:       %s\n  likely cause: %s\n"+
-		"  No step's function differs, so look at decoders, marshalers, measures and orders.",
+		"  No step's function differs, so look at decoders, marshalers and the keys of static tables.",
 		difference, settings, e.cause)
 }

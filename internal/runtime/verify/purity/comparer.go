@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -213,7 +214,7 @@ func (c *Comparer) compare(current *comparedCall) {
 
 // identityOf returns a name of a function that is the same in every build and process.
 func identityOf(f *probe.Function) string {
-	return *f.Step + f.Role + f.Site + usercode.Describe(f.Declared[0])
+	return *f.Step + f.Role + f.Site + strconv.Itoa(f.Number) + usercode.Describe(f.Declared[0])
 }
 
 func (c *Comparer) countRepeat(key uint64) uint64 {
