@@ -285,6 +285,40 @@ func TestACacheThatTheTestHasFilledIsFound(t *testing.T) {
 	verdictOf(t, build).expectFailure("a global variable", "inMap")
 }
 
+// An updater has its own order of keys, which must not hide a cache whichever key comes first.
+func TestACacheIsFoundInAnyOrderOfKeys(t *testing.T) {
+	build := inSource(t, func(s purchases) {
+		byBuyer := engine.GroupBy(s, func(p purchase) string { return p.Buyer })
+		engine.UpdateByKey(byBuyer, "ids", func(k *engine.Keyed[string, int64, int64], p purchase) error {
+			k.Set(cachedID(p))
+			return nil
+		})
+	})
+	for _, buyers := range [][]string{{"ann", "bob"}, {"bob", "ann"}, {"ann", "bob", "ann"}, {"bob", "ann", "bob"}} {
+		t.Run(strings.Join(buyers, "-"), func(t *testing.T) {
+			clear(buyerIDs.byName)
+			verdictOn(t, build, purchasesOf(len(buyers), buyers...)).expectFailure("a global variable", "step updater ids")
+		})
+	}
+}
+
+func TestACacheIsFoundAfterAJoinOfTwoSources(t *testing.T) {
+	build := func() *engine.Pipeline {
+		p := engine.New("shopping")
+		from := func(id string) purchases {
+			return engine.From(p, id, file.Paths(id), codec.StdJSON[purchase]()).EventTime(timeOf, month)
+		}
+		buyerOf := func(p purchase) string { return p.Buyer }
+		first := func(a, _ purchase) purchase { return a }
+		inMap(engine.Join(from("purchases"), from("refunds"), month, buyerOf, buyerOf, first), "result", cachedID)
+		return p
+	}
+	batches := purchasesOf(2, "ann", "bob")
+	batches[0]["refunds"] = purchasesOf(2, "bob", "ann")[0]["purchases"]
+	clear(buyerIDs.byName)
+	verdictOn(t, build, batches).expectFailure("a global variable", "inMap")
+}
+
 func TestAPipelineThatDiffersBetweenProcessesPasses(t *testing.T) {
 	salt := int64(os.Getpid())
 	salted := func(p purchase) int64 { return p.ID + salt }

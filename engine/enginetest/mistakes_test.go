@@ -52,6 +52,15 @@ type mistake struct {
 	sharesMemory bool
 	// prepare, if not nil, declares the steps that come before the function, and returns the function's stream.
 	prepare func(purchases) purchases
+	// buyers, if not nil, replaces purchasesInput with one batch.
+	buyers []string
+}
+
+func (m mistake) batches() []enginetest.Input {
+	if m.buyers == nil {
+		return purchasesInput()
+	}
+	return purchasesOf(len(m.buyers), m.buyers...)
 }
 
 func (m mistake) input(s purchases) purchases {
@@ -145,6 +154,11 @@ var mistakes = []mistake{
 		wrong: func(p purchase) int64 { return weighted([]int64{cachedID(p)}) },
 		right: func(p purchase) int64 { return int64(p.Buyer[0]) + oneIf(cachedID(p) < 0) },
 		says:  "a global variable",
+	}, {
+		name:  "cache_in_one_batch",
+		wrong: cachedID,
+		right: func(p purchase) int64 { return int64(p.Buyer[0]) + oneIf(cachedID(p) < 0) },
+		says:  "a global variable", buyers: []string{"ann", "bob", "ann"},
 	}, {
 		name:  "counter",
 		wrong: func(purchase) int64 { return weighted([]int64{counter.Add(1)}) },
@@ -258,9 +272,13 @@ var stages = []struct {
 }
 
 // purchasesInput has two batches, with times throughout one day.
-func purchasesInput() (batches []enginetest.Input) {
-	for i, buyer := range []string{"ann", "bob", "cy", "di", "ed", "flo", "gus", "hal"} {
-		if i%4 == 0 {
+func purchasesInput() []enginetest.Input {
+	return purchasesOf(4, "ann", "bob", "cy", "di", "ed", "flo", "gus", "hal")
+}
+
+func purchasesOf(perBatch int, buyers ...string) (batches []enginetest.Input) {
+	for i, buyer := range buyers {
+		if i%perBatch == 0 {
 			batches = append(batches, enginetest.Input{})
 		}
 		at := enginetest.Clock.Add(time.Duration(3*i-48) * time.Hour).Format(time.RFC3339)
@@ -317,8 +335,12 @@ func (v *verdict) VerifyOptions() scripted.Options {
 }
 
 func verdictOf(t *testing.T, build func() *engine.Pipeline) *verdict {
+	return verdictOn(t, build, purchasesInput())
+}
+
+func verdictOn(t *testing.T, build func() *engine.Pipeline, batches []enginetest.Input) *verdict {
 	v := &verdict{TB: t}
-	enginetest.Deterministic(v, build, purchasesInput()...)
+	enginetest.Deterministic(v, build, batches...)
 	return v
 }
 
@@ -365,7 +387,7 @@ func TestEachMistakeIsFoundInItsFunction(t *testing.T) {
 					build := shopping(t, stage.after, func(s purchases) { at.declare(m.input(s), "result", m.wrong) })
 					for range runsOfEachCase() {
 						clear(buyerIDs.byName)
-						verdictOf(t, build).expectFailure(
+						verdictOn(t, build, m.batches()).expectFailure(
 							`step `+at.step+` \(at mistakes_test\.go:\d+\)`,
 							`function: +enginetest_test\.`+at.name+`\.func1 \(at mistakes_test\.go:\d+\)`,
 							`record: +purchases/purchases-0, offset \d`,

@@ -3,7 +3,6 @@ package retest
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"encoding/json"
 	"errors"
 	"os"
@@ -26,14 +25,9 @@ var ownJob = sync.OnceValue(func() *job {
 
 // BeforeRun must be called before a test's own run of a pipeline. It does nothing unless the process is a child.
 func BeforeRun(in *scripted.Input, pl *plan.Plan) {
-	if j := ownJob(); j != nil && j.PrimesRuns {
-		prime(in, func() (*plan.Plan, error) { return pl, nil })
+	if j := ownJob(); j != nil {
+		j.Priming.run(in, func() (*plan.Plan, error) { return pl, nil })
 	}
-}
-
-// prime lets the functions see the records in another order. In production, a restart has that effect.
-func prime(in *scripted.Input, build scripted.Build) {
-	reversed(in).Fingerprint(context.Background(), build, nil) //nolint:errcheck // the order may be invalid
 }
 
 // do does the job. It writes the report after each part, because a fake clock can end the process.
@@ -43,9 +37,7 @@ func (j *job) do(build scripted.Build) error {
 		return err
 	}
 	s := subject{sent.input(), build, map[*setting]result{}}
-	if j.Primes {
-		prime(s.in, build)
-	}
+	j.Priming.run(s.in, build)
 	if !j.Varies {
 		r, err := j.observe(s)
 		return errors.Join(err, writeJSON(j.Dir, reportFile, r))
@@ -68,8 +60,11 @@ func (j *job) do(build scripted.Build) error {
 	return writeJSON(j.Dir, reportFile, r)
 }
 
-// observe runs the batches once, and saves or compares their calls.
+// observe runs the batches once, and saves or compares their calls if the job says so.
 func (j *job) observe(s subject) (r report, err error) {
+	if !j.SavesCalls && !j.ComparesCalls {
+		return report{Fingerprint: s.first(unvaried), IsComplete: true}, nil
+	}
 	var calls purity.Comparer
 	path := filepath.Join(j.Dir, callsFile)
 	if j.ComparesCalls {
@@ -87,7 +82,7 @@ func (j *job) observe(s subject) (r report, err error) {
 	calls.NextRun()
 	r = report{Fingerprint: s.run(unvaried, &calls).fingerprint, IsComplete: true}
 	if f := calls.Finding(); f != nil {
-		f.Varied = "a new process, which has first seen the records in another order"
+		f.Varied = "a new process, which has first seen other records, or another order"
 		f.Cause = "a global variable that calls fill, such as a cache of ids; keep it in a state"
 		r.Difference = "the results depend on what the process has computed before\n" + f.String()
 	}

@@ -4,9 +4,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
-	"slices"
 
-	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/runtime/calls"
 	"github.com/tridentd/tridentd/internal/runtime/memsource"
@@ -30,10 +28,9 @@ type job struct {
 	Check int
 	Dir   string
 
-	// Primes makes the child run the records in reverse order first, to fill global variables in another way.
-	Primes bool
-	// PrimesRuns makes it also do so before the test's own runs, which would fill them otherwise.
-	PrimesRuns bool
+	// Priming is how the child fills global variables first. It also does so before the test's own runs, which would
+	// fill them otherwise.
+	Priming priming
 	// Varies makes it vary the time zone and the clock.
 	Varies bool
 	// IsUnstable says that the results are known to differ from run to run.
@@ -91,26 +88,6 @@ func (s *sentInput) input() *scripted.Input {
 		in.Sources[sent.ID] = source
 	}
 	return in
-}
-
-// reversed returns the same batches, in which the records of each source have the reverse order.
-func reversed(in *scripted.Input) *scripted.Input {
-	sent := sentOf(in)
-	for _, s := range sent.Sources {
-		var all []batch.Record
-		for _, p := range s.Parts {
-			all = append(all, p.Records...)
-		}
-		slices.Reverse(all)
-		for i := range s.Parts {
-			p := &s.Parts[i]
-			for k, r := range p.Records {
-				all[k].Offset = r.Offset
-			}
-			p.Records, all = all[:len(p.Records)], all[len(p.Records):]
-		}
-	}
-	return sent.input()
 }
 
 func writeJSON(dir, name string, v any) error {

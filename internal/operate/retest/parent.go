@@ -44,7 +44,11 @@ func (p *parent) vary(in *scripted.Input, fingerprint uint64) (difference string
 		return "", fmt.Errorf("%s: %w", everything, err)
 	}
 	primes := fingerprint != 0
-	first, err := p.start(job{Primes: primes, PrimesRuns: primes, Varies: true, IsUnstable: fingerprint == 0})
+	varying := job{Varies: true, IsUnstable: !primes}
+	if primes {
+		varying.Priming = lastLeads
+	}
+	first, err := p.start(varying)
 	if err != nil && primes && !errors.Is(err, context.DeadlineExceeded) {
 		// The test may have noticed the additional runs.
 		unchecked = fmt.Errorf("global variables that the test's own runs fill: %w", err)
@@ -61,20 +65,38 @@ func (p *parent) vary(in *scripted.Input, fingerprint uint64) (difference string
 	case first.Unchecked != "":
 		unchecked = errors.Join(unchecked, errors.New(first.Unchecked))
 	}
-	if !primes || first.Fingerprint == fingerprint {
+	if !primes {
 		return "", unchecked
 	}
-	difference, err = p.blamePriming(first.Fingerprint)
+	difference, err = p.tryPrimings(in, fingerprint, first.Fingerprint)
 	if err != nil {
 		unchecked = errors.Join(unchecked, fmt.Errorf("global variables: %w", err))
 	}
 	return difference, unchecked
 }
 
+// tryPrimings looks for a priming that changes the results. plain is the parent's fingerprint, and primed is that of
+// the child with the first priming, which has already run.
+func (p *parent) tryPrimings(in *scripted.Input, plain, primed uint64) (difference string, err error) {
+	for i, how := range primingsOf(in) {
+		if i > 0 {
+			r, err := p.start(job{Priming: how})
+			if err != nil {
+				return "", err
+			}
+			primed = r.Fingerprint
+		}
+		if primed != plain {
+			return p.blamePriming(how, primed)
+		}
+	}
+	return "", nil
+}
+
 // blamePriming finds out whether a child's results differ from the parent's because it has primed global variables. A
 // test can also give each process another pipeline, for example with a random key. So the results must follow the
 // priming several times, and a function must be at fault.
-func (p *parent) blamePriming(primed uint64) (difference string, err error) {
+func (p *parent) blamePriming(how priming, primed uint64) (difference string, err error) {
 	const rounds = 2
 	errOwnResults := errors.New("each process has other results, so the test's pipeline or services differ between them")
 	var plain uint64
@@ -87,7 +109,7 @@ func (p *parent) blamePriming(primed uint64) (difference string, err error) {
 			return "", errOwnResults
 		}
 		plain = r.Fingerprint
-		r, err = p.start(job{Primes: true, PrimesRuns: true, ComparesCalls: true})
+		r, err = p.start(job{Priming: how, ComparesCalls: true})
 		switch {
 		case err != nil:
 			return "", err
