@@ -142,6 +142,14 @@ func TestOtherFunctionsAreNamed(t *testing.T) {
 			})
 			store(engine.Map(stamped, func(p purchase) purchase { return purchase{Prices: p.Prices} }))
 		}, []string{"depend on the clock", `result\.Prices\[0\] is 20, then 21`}},
+		"whether a record is recent": {func(s purchases) {
+			inMap(s, "result", func(p purchase) int64 { return oneIf(time.Since(p.At).Abs() < 5*time.Minute) })
+		}, []string{"depend on the clock", `function: +enginetest_test\.inMap`}},
+		"whether the batch is from today": {func(s purchases) {
+			store(s.TryFilter(func(b *engine.Batch, _ purchase) (bool, error) {
+				return dateOf(b.Time()) == dateOf(time.Now()), nil
+			}))
+		}, []string{"depend on the clock", "step filter"}},
 		"a peek sorts": {func(s purchases) {
 			s.Peek(func(_ *engine.Batch, p purchase) { slices.Sort(p.Prices) })
 		}, []string{"step peek", "another branch gets too"}},

@@ -126,6 +126,8 @@ func finishingOrder() (order []int64) {
 // weighted depends on the order of the numbers, also in its lowest bit.
 func weighted(numbers []int64) int64 { return int64(sha256.Sum256(fmt.Append(nil, numbers))[0]) }
 
+func dateOf(t time.Time) string { return t.UTC().Format(time.DateOnly) }
+
 const month = 30 * 24 * time.Hour
 
 var mistakes = []mistake{
@@ -138,6 +140,11 @@ var mistakes = []mistake{
 		name:  "since",
 		wrong: func(p purchase) int64 { return oneIf(time.Since(p.At) > month) },
 		right: func(p purchase) int64 { return oneIf(enginetest.Clock.Sub(p.At) > month) },
+		says:  "varied: +the clock",
+	}, {
+		name:  "is_today",
+		wrong: func(p purchase) int64 { return oneIf(dateOf(p.At) == dateOf(time.Now())) },
+		right: func(p purchase) int64 { return oneIf(dateOf(p.At) == dateOf(enginetest.Clock)) },
 		says:  "varied: +the clock",
 	}, {
 		name:  "zone",

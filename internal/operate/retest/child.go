@@ -43,10 +43,12 @@ func (j *job) do(build scripted.Build) error {
 		return errors.Join(err, writeJSON(j.Dir, reportFile, r))
 	}
 	var r report
+	var times purity.Times
 	if !j.IsUnstable {
+		s.known[unvaried] = s.run(unvaried, &times)
 		r.Fingerprint = s.first(unvaried)
 	}
-	for _, e := range experiments(j.IsUnstable) {
+	for _, e := range experiments(j.IsUnstable, nearTimes(s.in, times.Sample())) {
 		if err := writeJSON(j.Dir, reportFile, r); err != nil {
 			return err
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"runtime"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -60,26 +61,53 @@ type experiment struct {
 	what, cause   string
 }
 
-// experiments returns the variations. At any time, at least one of the zones has another date than UTC. The two times
-// differ in each field, and all plausible records are between them.
-func experiments(isUnstable bool) []experiment {
+// These times differ in each field, and all plausible records are between them.
+var (
+	earliest = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC) // where the fake clock begins
+	latest   = time.Date(2199, 7, 17, 13, 37, 41, 123_457_789, time.UTC)
+)
+
+// nearTimes returns a few clocks that are just after the first batch and the given times of records. Only those expose
+// a function that asks whether a record is from today, or is recent.
+func nearTimes(in *scripted.Input, ofRecords []time.Time) (near []time.Time) {
+	const most = 4
+	var candidates []time.Time
+	if len(in.Batches) > 0 {
+		candidates = append(candidates, in.Batches[0].Time)
+	}
+	for _, at := range append(candidates, ofRecords...) {
+		isClose := func(other time.Time) bool { return at.Sub(other).Abs() < time.Minute }
+		isInRange := at.After(earliest) && at.Before(latest)
+		if isInRange && len(near) < most && !slices.ContainsFunc(near, isClose) {
+			near = append(near, at.UTC().Add(time.Microsecond))
+		}
+	}
+	return near
+}
+
+// experiments returns the variations. At any time, at least one of the zones has another date than UTC.
+func experiments(isUnstable bool, near []time.Time) []experiment {
 	const (
 		zone       = "the local time zone"
 		zoneCause  = "time.Local, which time.Unix and Time.Local also use; convert the time with UTC or In"
 		clock      = "the clock"
 		clockCause = "time.Now, time.Since or time.Until; use the record's time, or Batch.Time"
 	)
-	past := atTime(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)) // where the fake clock begins
-	future := atTime(time.Date(2199, 7, 17, 13, 37, 41, 123_457_789, time.UTC))
+	past := atTime(earliest)
+	future := atTime(latest)
 	if isUnstable { // only a clock that stands still can give the same results twice
 		return []experiment{{past, future, clock, clockCause}}
 	}
-	return []experiment{
+	all := []experiment{
 		{unvaried, inZone("UTC+13:45", 13*time.Hour+45*time.Minute), zone, zoneCause},
 		{unvaried, inZone("UTC-11:30", -11*time.Hour-30*time.Minute), zone, zoneCause},
 		{past, future, clock, clockCause},
 		{unvaried, past, clock, clockCause},
 	}
+	for _, at := range near {
+		all = append(all, experiment{past, atTime(at), clock, clockCause})
+	}
+	return all
 }
 
 // subject is a pipeline with its input.
