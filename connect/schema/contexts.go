@@ -2,6 +2,7 @@ package schema
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
@@ -10,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/format/schemaid"
 )
 
 // Each context of a registry numbers its schemas from the start. Confluent's server looks for the context in which the
@@ -68,7 +70,8 @@ func (r *Registry) locate(ctx context.Context, key schemaKey) (sr.SubjectSchema,
 }
 
 // settleForDefault is the result of locate for a schema of the default context that does not belong to the subject. If
-// the subject is in another context, so are the topic's IDs, and this one is unknown.
+// the subject is in another context, reading the records with that schema and rejecting them could both be wrong. The
+// batch then fails until the replica catches up or the user chooses.
 func (r *Registry) settleForDefault(
 	ctx context.Context, key schemaKey, found sr.SubjectSchema,
 ) (sr.SubjectSchema, origin, error) {
@@ -81,9 +84,26 @@ func (r *Registry) settleForDefault(
 		return sr.SubjectSchema{}, origin{}, err
 	}
 	if err == nil && isQualified(latest.Subject) {
-		return sr.SubjectSchema{}, origin{}, ErrUnknown
+		return sr.SubjectSchema{}, origin{doubtful: true}, errAmbiguous(key.id, latest.Subject)
 	}
 	return found, origin{pinned: true, doubtful: true}, nil
+}
+
+const chooseAContext = "end the registry's URL with /contexts/.NAME to choose a context, or with /contexts/:.: for the " +
+	"default one"
+
+// errAmbiguous is the error for an ID that only the default context has, while the topic's subject is in another one.
+func errAmbiguous(id schemaid.ID, subject string) error {
+	return batch.NewError(batch.Transient, batch.CodeUnavailable, "schema registry",
+		fmt.Errorf("schema %s is in the default context, but the topic's subject is %s", id, subject), chooseAContext)
+}
+
+// errContextAppeared is the error for an ID that a replay finds in a context, and the first run has not.
+func errContextAppeared(id schemaid.ID, subject string) error {
+	return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "schema registry",
+		fmt.Errorf("schema %s belongs to %s, but no context was chosen for it when the batch was first computed",
+			id, subject),
+		chooseAContext)
 }
 
 // urlNamesContext reports whether the user has chosen the context.

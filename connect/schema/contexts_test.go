@@ -156,9 +156,22 @@ func TestALateReplicaThatHidesSubjectsIsWaitedFor(t *testing.T) {
 func TestASubjectInAContextNeverGetsTheDefaultContextsSchema(t *testing.T) {
 	forEachServer(t, func(t *testing.T, c *contextual) {
 		c.hasSubject = true
-		if got, err := c.read(t, newRange()); !errors.Is(err, ErrUnknown) {
-			t.Errorf("got %q, %v", got, err)
+		l := newRange()
+		got, err := c.read(t, l)
+		failure, failsTheBatch := errors.AsType[*batch.Error](err)
+		if !failsTheBatch || failure.Kind != batch.Transient || failure.Remedy != chooseAContext {
+			t.Errorf("got %q, %v, want the batch to be retried", got, err)
 		}
+		c.learns = time.Now()
+		c.expect(t, l, "order", 0)
+	})
+}
+
+func TestALateReplicaThatHasTheSubjectFailsNoBatch(t *testing.T) {
+	forEachServer(t, func(t *testing.T, c *contextual) {
+		c.hasSubject = true
+		c.learns = time.Now().Add(5 * time.Second)
+		c.expect(t, newRange(), "order", 5*time.Second+longestPause)
 	})
 }
 

@@ -21,12 +21,12 @@ func (r *Registry) fetch(ctx context.Context, key schemaKey) (e entry) {
 	id := key.id
 	found, from, err := r.locate(ctx, key)
 	switch {
-	case notFound(err), errors.Is(err, ErrUnknown):
+	case notFound(err):
 		return entry{err: errUnknown(id)}
 	case id.ByGUID && statusOf(err) == http.StatusNotFound && r.ping(ctx) == nil: // the registry has no GUIDs
 		return entry{err: errUnknown(id)}
 	case err != nil:
-		return entry{err: r.failure("schema "+id.String(), err)}
+		return entry{err: r.failure("schema "+id.String(), err), origin: origin{doubtful: from.doubtful}}
 	}
 	refs := references{registry: r, id: id, texts: map[string]string{}}
 	e.typ = found.Type

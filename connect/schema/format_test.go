@@ -79,6 +79,10 @@ func TestAvroInAPipeline(t *testing.T) {
 func TestAPipelineSendsTheSubjectsOfKeysAndValues(t *testing.T) {
 	subjects := make(chan string, 2)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		if req.URL.Path == "/contexts" {
+			fmt.Fprint(w, `["."]`)
+			return
+		}
 		subjects <- req.FormValue("subject")
 		fmt.Fprint(w, `{"schema":"\"long\""}`)
 	}))

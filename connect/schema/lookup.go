@@ -142,14 +142,6 @@ func (r *Registry) lookUp(ctx context.Context, id schemaid.ID, typ sr.SchemaType
 	return e
 }
 
-// errContextAppeared is the error for an ID that a replay finds in a context, and the first run has not.
-func errContextAppeared(id schemaid.ID, subject string) error {
-	return batch.NewError(batch.Permanent, batch.CodeUnreplayable, "schema registry",
-		fmt.Errorf("schema %s belongs to %s, but no context was chosen for it when the batch was first computed",
-			id, subject),
-		"end the registry's URL with /contexts/.NAME to choose a context, or with /contexts/:.: for the default one")
-}
-
 // The pauses between the requests for an ID for which a record waits.
 const firstPause, longestPause = 50 * time.Millisecond, time.Second
 
