@@ -107,13 +107,14 @@ func oneIf(condition bool) int64 {
 	return 0
 }
 
-// finishingOrder returns the indexes of some goroutines in the order in which they finish.
+// finishingOrder returns the indexes of some goroutines in the order in which they finish. They work for long enough
+// that a busy machine starts a second thread meanwhile. On one thread the order is fixed, and there is no mistake to find.
 func finishingOrder() (order []int64) {
 	const n = 8
 	done := make(chan int64, n)
 	for i := range int64(n) {
 		go func() {
-			sha256.Sum256(make([]byte, 32<<10))
+			sha256.Sum256(make([]byte, 192<<10))
 			done <- i
 		}()
 	}

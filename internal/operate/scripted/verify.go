@@ -38,13 +38,16 @@ type TestWithOptions interface {
 // verifySpill is a budget under which all but the smallest batches spill.
 const verifySpill = 16 << 10
 
+// manyProcs is the highest number of procs that is tried.
+const manyProcs = 16
+
 // serial are the circumstances in which functions are called in the same order in each run.
 var serial = Circumstances{Procs: 1, Pending: 1}
 
 // Verify runs the batches under various circumstances, and describes the first run whose results differ. It returns ""
 // if none does. It changes GOMAXPROCS while it runs.
 func (in *Input) Verify(ctx context.Context, build Build, o Options) (difference string, err error) {
-	v := &verification{in: in, build: build, options: o}
+	v := &verification{in: in, build: build, options: o, firstProcs: runtime.GOMAXPROCS(0)}
 	if difference, err = v.guard(ctx); difference != "" || err != nil {
 		return difference, err
 	}
@@ -58,7 +61,8 @@ func (in *Input) Verify(ctx context.Context, build Build, o Options) (difference
 	if difference != "" {
 		return cmp.Or(elsewhere(0), difference), nil // an experiment knows the cause better
 	}
-	if difference = v.branches(ctx); difference != "" {
+	difference = v.branches(ctx)
+	if difference != "" {
 		return difference, nil
 	}
 	difference = elsewhere(v.want.fingerprint)
@@ -84,6 +88,8 @@ type verification struct {
 	in      *Input
 	build   Build
 	options Options
+
+	firstProcs int // GOMAXPROCS during the first run
 
 	want    *outcome      // of the first run without a guard
 	guarded *purity.Guard // nil unless its run has found a suspect
@@ -163,7 +169,7 @@ func (v *verification) schedules(ctx context.Context) (difference string, err er
 		}
 	}
 	all := slices.Clone(v.options.More)
-	for _, procs := range []int{1, 2, 16} {
+	for _, procs := range []int{1, 2, manyProcs} {
 		for _, pending := range []int{1, 4} {
 			all = append(all, Circumstances{Procs: procs, Pending: pending, Wire: procs == 2 && pending == 4})
 		}
@@ -243,13 +249,18 @@ func (v *verification) explain(
 
 // findFunction alternates serial runs with those in the given circumstances, until a function gives two results for one
 // input. It returns nil if none does.
+//
+// The serial runs vary GOMAXPROCS, because with one proc a function's own goroutines nearly always run in one order.
 func (v *verification) findFunction(ctx context.Context, c Circumstances, resumedAfter int) *purity.Finding {
 	var calls purity.Comparer
 	c.Observer = &calls
 	c.Open = nil // the records are in memory too
+	serialProcs := []int{v.firstProcs, manyProcs}
 	for n := 0; calls.NextRun() && ctx.Err() == nil; n++ {
 		if n%2 == 0 {
+			procs := runtime.GOMAXPROCS(serialProcs[n/2%len(serialProcs)])
 			v.in.Fingerprint(ctx, v.build, &calls) //nolint:errcheck // only the calls matter
+			runtime.GOMAXPROCS(procs)
 			continue
 		}
 		fs := vfs.NewMem()
