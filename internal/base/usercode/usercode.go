@@ -85,7 +85,7 @@ func frameOf(function any) runtime.Frame {
 		return runtime.Frame{}
 	}
 	file, line := f.FileLine(f.Entry())
-	return runtime.Frame{Function: f.Name(), File: file, Line: line}
+	return runtime.Frame{Function: f.Name(), File: file, Line: line, Entry: f.Entry()}
 }
 
 // IsEngineFunction reports whether a function is the engine's own, such as an adapter for a function of the user.
@@ -94,8 +94,11 @@ func IsEngineFunction(function any) bool { return inEngine(frameOf(function)) }
 // Describe returns the name of a function, followed by " (at FILE:LINE)" if it is known where that is declared.
 func Describe(function any) string {
 	f := frameOf(function)
-	name, isMethodValue := strings.CutSuffix(path.Base(f.Function), "-fm")
-	if isMethodValue { // the compiler has generated it
+	if name, isMethodValue := strings.CutSuffix(f.Function, "-fm"); isMethodValue {
+		f = methodOf(f.Entry, name)
+	}
+	name := path.Base(f.Function)
+	if f.File == "" {
 		return name
 	}
 	return name + " (at " + position(f) + ")"
