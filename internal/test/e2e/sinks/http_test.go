@@ -31,6 +31,9 @@ func newService(t *testing.T, refuses int64, status int) *service {
 	type row struct{ ID int64 }
 	s := &service{bodies: map[string]string{}}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodHead { // a migration checks that the service answers
+			return
+		}
 		body, _ := io.ReadAll(r.Body)
 		var rows []row
 		if err := json.Unmarshal([]byte("["+strings.Trim(string(body), "[]")+"]"), &rows); err != nil {
