@@ -318,8 +318,18 @@ describe("the console in Chromium", () => {
   });
 
   test("a failure is on top, with its cause and remedy", async () => {
+    // A daemon that stops refuses reads until it has opened its store again, so the page's requests wait for that.
+    const reopened = eventually(async () => {
+      assert(daemon.log.some((line) => line.includes("staying up until shut down")));
+      await daemon.get("states/strict_total");
+    });
+    await page.route("**/api/**", async (route) => {
+      await reopened;
+      await route.continue();
+    });
     await open("overview");
     await daemon.append("strict.jsonl", "not JSON\n");
+    await reopened;
     const notice = page.locator("main > :first-child").filter({ hasText: "Stopped by a permanent error" });
     const text = (await notice.textContent())?.toLowerCase() ?? "";
     const { message, remedy } = (await status()).last_error ?? {};
