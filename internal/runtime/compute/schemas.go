@@ -7,8 +7,8 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// EarlierLookups says which schema IDs a registry did not know when a batch was first computed. The zero value is that
-// of a new batch. See schemaid.Lookups.
+// EarlierLookups says which schema IDs a registry did not know when a batch was first computed, and in which contexts it
+// found the others. The zero value is that of a new batch. See schemaid.Lookups.
 type EarlierLookups struct {
 	Unknown map[batch.Partition]string // txstate.RangeEntry.UnknownSchemas, unless it is empty
 	// Complete says that Unknown is from the ledger.
@@ -32,7 +32,7 @@ func (r *Result) Lookups() (l EarlierLookups) {
 	return l
 }
 
-// Add notes the unknown IDs of a partition, if there are any.
+// Add notes the encoded lookups of a partition, if there are any.
 func (l *EarlierLookups) Add(p batch.Partition, unknown string) {
 	if unknown == "" {
 		return

@@ -10,6 +10,7 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -174,6 +175,46 @@ func TestEachTopicAndItsKeysHaveTheirOwnContext(t *testing.T) {
 			CREATE MATERIALIZED VIEW total AS SELECT sum(id) AS ids, sum(amount) AS amount FROM t`)
 		p.expectCSV("total", "4,40")
 	}
+}
+
+// withChangingContexts returns the URL of a registry in which the ID 1 of rows-value has an amount. The default context
+// has another schema with that ID. While lost is set, the registry answers with that one, as a late replica does.
+func withChangingContexts(t *testing.T, lost *atomic.Bool) string {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		subject := req.FormValue("subject")
+		switch {
+		case req.URL.Path == "/contexts":
+			fmt.Fprint(w, `[".",".eu"]`)
+		case subject != "" && !lost.Load():
+			fmt.Fprintf(w, `{"subject":":.eu:rows-value","schema":%q}`, recordOfInts("amount", "fee"))
+		case req.URL.Path == "/schemas/ids/1" && subject != ":.eu:rows-value":
+			fmt.Fprintf(w, `{"subject":"refunds-value","schema":%q}`, recordOfInts("fee", "amount"))
+		default:
+			w.WriteHeader(http.StatusNotFound)
+			fmt.Fprint(w, `{"error_code":40403}`)
+		}
+	}))
+	t.Cleanup(server.Close)
+	return server.URL
+}
+
+func TestAReplayAndAFillKeepTheContextOfASchema(t *testing.T) {
+	t.Parallel()
+	p, b := newProject(t), newBroker(t)
+	var lost atomic.Bool
+	pipeline := b.withRegistry(withChangingContexts(t, &lost)) + totalOfRows
+	b.produce("rows", nil, ints(1, 30, 2))
+	p.run(0, pipeline)
+	p.expectCSV("total", "1,30")
+	p.exits(0, "replay", "--verify")
+
+	lost.Store(true)
+	p.write("p.sql", pipeline+"CREATE MATERIALIZED VIEW squares AS SELECT sum(amount * amount) AS n FROM t;")
+	contains(t, p.exits(1, "migrate"), "although it did when the batch was first computed")
+
+	lost.Store(false)
+	p.exits(0, "migrate")
+	p.expectCSV("squares", "900")
 }
 
 // refusingChanges returns the URL of a proxy for a registry, which finds every new schema incompatible with an existing
