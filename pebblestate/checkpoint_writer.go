@@ -3,7 +3,6 @@ package pebblestate
 import (
 	"cmp"
 	"context"
-	"errors"
 	"math"
 	"sync"
 	"time"
@@ -14,8 +13,8 @@ import (
 // writeCopy opens the Pebble checkpoint in dir, calls write with it, and closes it. o are the options of the original.
 //
 // The directory may belong to a client, which can remove it at any moment. No failure of the copy therefore reaches
-// o.Fatal. It cancels the context of write instead. Failed writes are also hidden from Pebble, so that it can still be
-// closed. If it cannot continue for another reason, writeCopy abandons it behind its fence.
+// o.Fatal. It cancels the context of write instead. If Pebble has not closed soon after a failure, writeCopy leaves it
+// behind its fence. Failed and fenced writes are hidden from Pebble, so that it still closes in the end.
 func writeCopy(ctx context.Context, o *Options, dir string, write func(context.Context, *pebble.DB) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -26,25 +25,21 @@ func writeCopy(ctx context.Context, o *Options, dir string, write func(context.C
 		once.Do(func() { close(failed) })
 	}
 	fence := newFence(o, dir, fail)
-	fence.FS = disposableFS{o.FS, fail}
 	defer fence.close()
 	listener := &pebble.EventListener{
 		BackgroundError: func(err error) {
-			if errors.Is(err, errFenced) {
-				select {} // the copy has been abandoned, and Pebble would retry forever
-			}
 			fail(err)
 			time.Sleep(throttle)
 		},
 		DataCorruption: func(info pebble.DataCorruptionInfo) { fail(info.Details) },
 	}
-	options := pebbleOptions(o, fence, logger{o.Logger, fence.park}, listener)
+	options := pebbleOptions(o, disposableFS{fence, fail}, logger{o.Logger, fence.park}, listener)
 	options.L0StopWritesThreshold = math.MaxInt32 // nothing reads the copy, and after a failure no compaction can succeed
+	options.DisableTableStats = true              // Close would wait until Pebble has read, or failed to read, every table
 	done := make(chan error, 1)
 	go func() {
 		p, err := openPebble(dir, options)
 		if err == nil {
-			fence.armed.Store(true)
 			err = write(ctx, p)
 			fence.hurried.Store(ctx.Err() != nil)
 			err = also(err, p.Close())

@@ -1,6 +1,11 @@
 package pebblestate
 
-import "github.com/cockroachdb/pebble/v2/vfs"
+import (
+	"errors"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
 
 // disposableFS is the file system of a database that is thrown away after any failure. It passes the errors of writes
 // to fail, and reports success to Pebble. Pebble could not be closed after some of those errors, and would keep its
@@ -20,6 +25,9 @@ func (d disposableFS) hide(err error) error {
 
 // file wraps the result of opening a file. If that has failed, the file is in memory until it is closed.
 func (d disposableFS) file(f vfs.File, err error) (vfs.File, error) {
+	if errors.Is(err, pebble.ErrCancelledCompaction) { // not a failure: see fence.hurried
+		return nil, err
+	}
 	if err != nil {
 		d.fail(err)
 		return vfs.NewMem().Create("discarded", vfs.WriteCategoryUnspecified)
