@@ -16,7 +16,7 @@ import (
 // on this, and the ledger records those.
 //
 // The windows and timers that a batch's watermark releases are emitted by the next batch, which cannot shrink them. So
-// they count as output of the batch that releases them.
+// they count as output of the batch that releases them, except for one window, which no smaller batch would divide.
 
 // Unlimited is the result of Sizer.Limit while no target restricts the batches.
 const Unlimited = math.MaxInt64
@@ -32,7 +32,7 @@ type Sizer struct {
 	loads []*load
 	// offeredAt is when the slots of a cluster last finished preparing a batch.
 	offeredAt time.Time
-	// released is compute.Program.Released for the last admitted batch, which is releasedBy.
+	// released is the number of rows that the last admitted batch, releasedBy, has released.
 	released   int64
 	releasedBy batch.Txid
 }
@@ -123,7 +123,7 @@ func (s *Sizer) Admit(res *compute.Result, planned int64, fixed bool) bool {
 }
 
 // admit is Admit with a function that estimates the rows that a batch releases.
-func (s *Sizer) admit(res *compute.Result, releases func(*compute.Result) int64, planned int64, fixed bool) bool {
+func (s *Sizer) admit(res *compute.Result, releases func(*compute.Result) compute.Release, planned int64, fixed bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.loads) == 0 {
@@ -151,14 +151,15 @@ func (s *Sizer) admit(res *compute.Result, releases func(*compute.Result) int64,
 		if found.rows > 0 {
 			l.meter.Combining = found.rows < found.records && !s.comesFromSource(out)
 		}
-		found.rows = max(found.rows, int64(l.share*float64(released)))
-		mostlyReleased := 2*l.share*float64(max(released, due)) >= float64(found.rows)
+		divisible := released.Rows - released.Indivisible
+		found.rows = max(found.rows, int64(l.share*float64(divisible)))
+		mostlyReleased := 2*l.share*float64(max(released.Rows, due)) >= float64(found.rows)
 		if !l.admit(found, planned, fixed, mostlyReleased) {
 			admitted = false
 		}
 	}
 	if admitted {
-		s.released = released
+		s.released = released.Rows
 		s.releasedBy = res.Job.Txid
 	}
 	return admitted

@@ -38,7 +38,7 @@ func (b sizedBacklog) run(t *testing.T) (r sizedRun) {
 		res.Counts.Read = to - from
 		releases := s.program.Released
 		if b.released != nil {
-			releases = func(*compute.Result) int64 { return b.released(from, to) }
+			releases = func(*compute.Result) compute.Release { return compute.Release{Rows: b.released(from, to)} }
 		}
 		if !s.admit(res, releases, limit, false) {
 			r.discarded++

@@ -313,6 +313,31 @@ CREATE TABLE hook WITH (connector = 'http', url = '%s') AS %s;`
 	}
 }
 
+// A smaller batch would only postpone the window, and all its rows would still be released at once.
+func TestABatchThatClosesOneLargeWindowIsNotPlannedAgain(t *testing.T) {
+	t.Parallel()
+	const pipeline = `CREATE TABLE items (k text, at timestamptz) WITH (connector = 'file', paths = 'in.jsonl',
+	format = 'json', event_time = 'at', lateness = '0s');
+CREATE TABLE hook WITH (connector = 'http', url = '%s') AS
+	SELECT k, count(*) AS n FROM items, tumble(at, interval '1 minute') GROUP BY window_start, k HAVING count(*) > 1;`
+	s := newSlowService(t)
+	j := e2e.SQLJob(t, fmt.Sprintf(pipeline, s.url))
+	keys := slowKeys()[:1000]
+	var records []string
+	for _, key := range keys {
+		records = append(records, timedRecord(key, 0))
+	}
+	records = append(records, timedRecord(keys[0], 0), timedRecord("last", 1))
+	j.Put("in.jsonl", e2e.Lines(records...))
+	j.Run(0)
+	if taken := s.taken(); !slices.Equal(taken, keys[:1]) {
+		t.Errorf("the service has %v", taken)
+	}
+	if first := j.Ledger()[0]; int(first.Records) != len(records) {
+		t.Errorf("the first batch has %d of %d records", first.Records, len(records))
+	}
+}
+
 func TestKafkasTransactionDoesNotWaitForASlowTable(t *testing.T) {
 	t.Parallel()
 	const rows = 2000 // one batch
