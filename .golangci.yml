@@ -50,7 +50,7 @@ linters:
             - {pkg: github.com/hashicorp/go-hclog, desc: the coordinator logs nothing}
         decide:
           list-mode: lax
-          files: ["**/runtime/decide/*.go", "!**/runtime/decide/facts*.go", "!$test"]
+          files: ["**/change/decide/*.go", "!**/change/decide/facts*.go", "!$test"]
           deny:
             - {pkg: context, desc: a decision reads nothing but its Facts}
             - {pkg: github.com/tridentd/tridentd/pebblestate, desc: a decision reads nothing but its Facts}
@@ -109,7 +109,7 @@ linters:
       default-signifies-exhaustive: true
       ignore-types:
         - ^reflect\.Kind$
-        - /(agg|internal/(compile/scalar|format/jsonscan))\.
+        - /(agg|internal/(base/aggcell|compile/scalar|format/jsonscan))\.
         - /base/value\.nullability$
         - /batch\.Code$
         - /errorfs\.
@@ -160,14 +160,11 @@ linters:
         source: sqldb\.(Texts|Pairs|ScanColumns)\(
       # Clocks and random numbers are forbidden where a result is computed, and there alone.
       - linters: [forbidigo]
-        path-except: ^(agg|batch|codec|coordinator|decimal|emitter|spec|state|txstate|window)/[^/]+\.go$|^internal/(compile|op|plan|lang/(bind|connectors|decl|diag|expr|pipeline|setting|yaml)|base/(aggfunc|enc|names|types|value|vec)|format/(csvscan|jsonscan)|runtime/(compute|definition|deliver|exchange|exec|lifecycle|query|remote|verify|watermark))/
+        path-except: ^(agg|batch|codec|coordinator|decimal|emitter|spec|state|txstate|window)/[^/]+\.go$|^internal/(compile|op|plan|lang/(bind|connectors|decl|diag|expr|pipeline|setting|yaml)|base/(aggcell|aggfunc|enc|names|types|value|vec)|format/(csvscan|jsonscan)|change/(changeplan|continuity|definition|fillplan|plandiff|relayout|succession)|runtime/(compute|deliver|exchange|exec|lifecycle|query|verify|watermark)|cluster/remote)/
       - linters: [forbidigo]
         path: _test\.go$|^internal/op/optest/
       - linters: [errcheck, bodyclose, errorlint, nolintlint, revive]
         path: _test\.go$
-      # engine.Wrap is deprecated only for other modules, which cannot name a plan.
-      - linters: [staticcheck]
-        text: "^SA1019: .*engine\\.Wrap is deprecated"
       # Stored data has these encodings: Parquet files of older writers, and the records of journals.
       - linters: [staticcheck]
         text: "^SA1019: .*(format\\.PlainDictionary|s2\\.Encode) is deprecated"

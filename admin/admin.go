@@ -23,9 +23,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
-	"github.com/tridentd/tridentd/internal/base/envdir"
 	"github.com/tridentd/tridentd/internal/base/phrase"
-	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 )
 
@@ -50,15 +48,15 @@ func (t *Target) timeout() time.Duration { return cmp.Or(t.Timeout, datadir.Defa
 
 func (t *Target) resolve() (*datadir.Target, error) {
 	if t.Pipeline == nil {
-		return nil, usage.Errorf("Target.Pipeline is nil")
+		return nil, cmdline.UsageErrorf("Target.Pipeline is nil")
 	}
-	target, err := datadir.NewTarget(t.Pipeline, envdir.Data(t.DataDir))
+	target, err := datadir.NewTarget(t.Pipeline, cmdline.DataDir(t.DataDir))
 	if err != nil {
 		return nil, err
 	}
 	if h := t.Running; h != nil {
 		if name := filepath.Base(h.Dir()); name != t.Pipeline.Name() {
-			return nil, usage.Errorf("Target.Running runs pipeline %s, not %s", name, t.Pipeline.Name())
+			return nil, cmdline.UsageErrorf("Target.Running runs pipeline %s, not %s", name, t.Pipeline.Name())
 		}
 		target.Root, target.Dir = filepath.Dir(h.Dir()), h.Dir()
 		select {
@@ -108,7 +106,7 @@ func (t *Target) do(ctx context.Context, a access, f func(*datadir.Target) error
 
 // adapt words an error for Go callers. A usage error without a code gets batch.CodeConfiguration.
 func adapt(err error) error {
-	if _, coded := errors.AsType[*batch.Error](err); !coded && usage.Is(err) {
+	if _, coded := errors.AsType[*batch.Error](err); !coded && cmdline.IsUsageError(err) {
 		err = batch.NewError(batch.Permanent, batch.CodeConfiguration, "", err, "")
 	}
 	return phrase.Speller{Caller: cmdline.Program}.Error(err)

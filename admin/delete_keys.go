@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/tridentd/tridentd/internal/operate/datadir"
+	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/server"
 )
 
@@ -26,7 +27,7 @@ func DeleteKeys(ctx context.Context, t Target, state string, keys ...[]string) (
 		return err
 	}
 	if target.Live != nil {
-		err = request(datadir.DeleteIn(t.Running.Supervisor()))
+		err = request(datadir.DeleteIn(run.Of(t.Running)))
 	} else {
 		err = datadir.Deleting(ctx, target, request)
 	}

@@ -7,12 +7,12 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/change/decide"
+	"github.com/tridentd/tridentd/internal/change/migrate"
+	"github.com/tridentd/tridentd/internal/change/plandiff"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/plandiff"
-	"github.com/tridentd/tridentd/internal/runtime/decide"
-	"github.com/tridentd/tridentd/internal/runtime/migrate"
 )
 
 // MigrateOptions holds the decisions that a change of the pipeline needs.
@@ -97,7 +97,7 @@ func (o *MigrateOptions) decisions() (decide.Request, error) {
 		Drop: o.Drop, StartEmpty: o.StartEmpty, AcceptLoss: o.AcceptLoss,
 	}
 	if o.FromInput && !o.RebuildAll && len(o.Rebuild)+len(o.Backfill) == 0 {
-		return d, usage.Errorf("MigrateOptions.FromInput needs Rebuild, RebuildAll or Backfill")
+		return d, cmdline.UsageErrorf("MigrateOptions.FromInput needs Rebuild, RebuildAll or Backfill")
 	}
 	for _, old := range slices.Sorted(maps.Keys(o.Rename)) {
 		r := plan.Rename{Old: old, New: o.Rename[old]}
@@ -108,7 +108,7 @@ func (o *MigrateOptions) decisions() (decide.Request, error) {
 	}
 	var err error
 	if d.DropFields, err = plan.ParseStoredFields(o.DropFields); err != nil {
-		return d, usage.Errorf("MigrateOptions.DropFields: %w", err)
+		return d, cmdline.UsageErrorf("MigrateOptions.DropFields: %w", err)
 	}
 	return d, nil
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 )
 
@@ -98,7 +98,7 @@ type Move struct {
 func ResetOffsets(ctx context.Context, t Target, o ResetOptions) (moves []Move, err error) {
 	err = t.do(ctx, changes, func(target *datadir.Target) error {
 		if !o.To.valid {
-			return usage.Errorf("ResetOptions.To is not set: use Earliest, Latest, AtTime, AtOffset or AtGroup")
+			return cmdline.UsageErrorf("ResetOptions.To is not set: use Earliest, Latest, AtTime, AtOffset or AtGroup")
 		}
 		reset, err := datadir.PlanReset(ctx, target, datadir.ResetOptions{
 			To: o.To.to, Source: o.Source, Topic: o.Topic, Partition: o.Partition, OutOfRange: o.OutOfRange,

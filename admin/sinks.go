@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 )
 
@@ -41,7 +41,7 @@ func ResetSinks(ctx context.Context, t Target, o ResetSinksOptions) (effects map
 	}
 	err = t.do(ctx, changes, func(target *datadir.Target) error {
 		if o.Delete && o.NoDelete {
-			return usage.Errorf("ResetSinksOptions: set only one of Delete and NoDelete")
+			return cmdline.UsageErrorf("ResetSinksOptions: set only one of Delete and NoDelete")
 		}
 		_, err := datadir.ResetSinks(ctx, target, datadir.SinkResetOptions{
 			Sinks: o.Sinks, Delete: o.Delete, NoDelete: o.NoDelete, Approve: approve, Timeout: t.timeout(),

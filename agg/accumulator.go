@@ -1,7 +1,6 @@
 package agg
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"reflect"
@@ -9,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/mem"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -34,32 +34,11 @@ type accumulator interface {
 	// load decodes the first cell into a zero accumulator, and returns the remaining cells.
 	load(cells []byte) (rest []byte, err error)
 	// status returns a pointer to the status, which must be a field of the accumulator itself.
-	status() *status
+	status() *aggcell.Status
 	// failure returns the error of an accumulator whose status is not 0.
 	failure() error
 	// detach turns a shallow copy of an accumulator into one that changes to the original do not affect.
 	detach()
-}
-
-// status says why an accumulator has failed, or is 0 if it has not. A failure is never cleared.
-type status uint8
-
-const (
-	countOverflow status = 1 + iota
-	sumOverflow
-	cannotHold
-)
-
-func (s status) err() error {
-	switch s {
-	case countOverflow:
-		return errCount
-	case sumOverflow:
-		return errSumDigits
-	case cannotHold:
-		return errors.New("a value that can't be stored")
-	}
-	return nil
 }
 
 func kindOf[N any]() mem.Kind { return mem.KindOf(reflect.TypeFor[N]()) }
@@ -84,13 +63,13 @@ func valueOf(x mem.Scalar) (value.Value, error) {
 // Counter counts records.
 type Counter struct {
 	n   int64
-	bad status
+	bad aggcell.Status
 }
 
 // Inc counts one record.
 func (c *Counter) Inc() {
 	if c.n == math.MaxInt64 {
-		c.bad = countOverflow
+		c.bad = aggcell.CountOverflow
 		return
 	}
 	c.n++
@@ -107,7 +86,7 @@ func (c *Counter) If(condition bool) {
 func (c *Counter) Add(n int64) {
 	sum := c.n + n
 	if (sum > c.n) != (n > 0) && n != 0 {
-		c.bad = countOverflow
+		c.bad = aggcell.CountOverflow
 		return
 	}
 	c.n = sum
@@ -120,44 +99,33 @@ func (c Counter) Value() int64 { return c.n }
 func (c Counter) String() string { return fmt.Sprint(c.n) }
 
 func (c *Counter) describe() (fn, typ string, err error) { return "count", "int", nil }
-func (c *Counter) append(dst []byte) []byte              { return AppendCount(dst, c.n) }
-func (c *Counter) status() *status                       { return &c.bad }
-func (c *Counter) failure() error                        { return c.bad.err() }
+func (c *Counter) append(dst []byte) []byte              { return aggcell.AppendCount(dst, c.n) }
+func (c *Counter) status() *aggcell.Status               { return &c.bad }
+func (c *Counter) failure() error                        { return c.bad.Err() }
 func (c *Counter) detach()                               {}
 func (c *Counter) load(cells []byte) (rest []byte, err error) {
-	b, err := open(cells, tagCount)
+	b, err := aggcell.Open(cells, aggcell.TagCount)
 	if err != nil {
 		return nil, err
 	}
-	n, w := readInt128(b)
+	n, w := aggcell.ReadInt128(b)
 	if w <= 0 {
-		return nil, errCut
+		return nil, aggcell.ErrCut
 	}
 	var ok bool
 	if c.n, ok = n.Int64(); !ok {
-		return nil, errCount
+		return nil, aggcell.ErrCount
 	}
 	return b[w:], nil
-}
-
-// open checks the tag of the first cell and returns what follows it.
-func open(cells []byte, want tag) ([]byte, error) {
-	switch {
-	case len(cells) == 0:
-		return nil, fmt.Errorf("nothing where %s is due", want)
-	case tag(cells[0]) != want:
-		return nil, fmt.Errorf("it is %s, not %s", tag(cells[0]), want)
-	}
-	return cells[1:], nil
 }
 
 // numbers sums numbers of one kind, for Sum and Mean.
 type numbers[N Number] struct {
 	n   int64
-	num Int128 // the sum of integers; Lo holds the bits of a sum of floats
+	num aggcell.Int128 // the sum of integers; Lo holds the bits of a sum of floats
 	dec decimal.Decimal
 	typ mem.Type[N] // zero until a number is added or loaded
-	bad status
+	bad aggcell.Status
 }
 
 // add adds a number of any kind. Sum and Mean add an int64 themselves to avoid this call, because that is by far the
@@ -176,9 +144,9 @@ func (s *numbers[N]) add(n N) {
 		}
 		s.num.Lo = math.Float64bits(sum)
 	case x.Kind() == mem.Decimal:
-		d, err := AddDecimal(s.dec, x.Decimal())
+		d, err := aggcell.AddDecimal(s.dec, x.Decimal())
 		if err != nil {
-			s.bad = sumOverflow
+			s.bad = aggcell.SumOverflow
 			return
 		}
 		s.dec = d
@@ -189,16 +157,16 @@ func (s *numbers[N]) add(n N) {
 }
 
 // tag returns the tag of the cell for a sum or a mean of numbers of kind k.
-func (s *numbers[N]) tag(k mem.Kind, mean bool) tag {
-	t := tagSumInt
+func (s *numbers[N]) tag(k mem.Kind, mean bool) aggcell.Tag {
+	t := aggcell.TagSumInt
 	switch {
 	case k.Float():
-		t = tagSumFloat
+		t = aggcell.TagSumFloat
 	case k == mem.Decimal:
-		t = tagSumDecimal
+		t = aggcell.TagSumDecimal
 	}
 	if mean {
-		t += tagAvgInt - tagSumInt
+		t += aggcell.TagAvgInt - aggcell.TagSumInt
 	}
 	return t
 }
@@ -207,31 +175,31 @@ func (s *numbers[N]) append(dst []byte, k mem.Kind, mean bool) []byte {
 	dst = append(dst, byte(s.tag(k, mean)))
 	switch {
 	case k.Float():
-		return floatSum{s.n, math.Float64frombits(s.num.Lo)}.append(dst)
+		return aggcell.FloatSum{N: s.n, Sum: math.Float64frombits(s.num.Lo)}.Append(dst)
 	case k == mem.Decimal:
-		return decimalSum{n: s.n, sum: s.dec}.append(dst)
+		return aggcell.DecimalSum{N: s.n, Sum: s.dec}.Append(dst)
 	}
-	return intSum{s.n, s.num}.append(dst)
+	return aggcell.IntSum{N: s.n, Sum: s.num}.Append(dst)
 }
 
 func (s *numbers[N]) load(cells []byte, k mem.Kind, mean bool) (rest []byte, err error) {
-	b, err := open(cells, s.tag(k, mean))
+	b, err := aggcell.Open(cells, s.tag(k, mean))
 	if err != nil {
 		return nil, err
 	}
 	s.typ = mem.TypeFor[N]()
 	switch {
 	case k.Float():
-		f, rest, err := readFloatSum(b)
-		s.n, s.num.Lo = f.n, math.Float64bits(f.sum)
+		f, rest, err := aggcell.ReadFloatSum(b)
+		s.n, s.num.Lo = f.N, math.Float64bits(f.Sum)
 		return rest, err
 	case k == mem.Decimal:
-		d, rest, err := readDecimalSum(b)
-		s.n, s.dec = d.n, d.sum
+		d, rest, err := aggcell.ReadDecimalSum(b)
+		s.n, s.dec = d.N, d.Sum
 		return rest, err
 	}
-	i, rest, err := readIntSum(b)
-	s.n, s.num = i.n, i.sum
+	i, rest, err := aggcell.ReadIntSum(b)
+	s.n, s.num = i.N, i.Sum
 	return rest, err
 }
 
@@ -241,15 +209,15 @@ func (s *numbers[N]) result(mean bool) value.Value {
 	case s.n == 0:
 		return value.NullValue()
 	case s.typ.Kind().Float():
-		return floatSum{s.n, math.Float64frombits(s.num.Lo)}.result(mean)
+		return aggcell.FloatSum{N: s.n, Sum: math.Float64frombits(s.num.Lo)}.Result(mean)
 	case s.typ.Kind() == mem.Decimal:
-		v, err := decimalSum{n: s.n, sum: s.dec}.result(mean)
+		v, err := aggcell.DecimalSum{N: s.n, Sum: s.dec}.Result(mean)
 		if err != nil { // cannot happen: the mean is no larger than the sum
 			panic("agg: mean of decimals: " + err.Error())
 		}
 		return v
 	}
-	return intSum{s.n, s.num}.result(mean)
+	return aggcell.IntSum{N: s.n, Sum: s.num}.Result(mean)
 }
 
 // numberType returns the column type of a kind.
@@ -286,8 +254,8 @@ func (s *Sum[N]) describe() (fn, typ string, err error) { return "sum", numberTy
 
 func (s *Sum[N]) append(dst []byte) []byte { return s.s.append(dst, kindOf[N](), false) }
 
-func (s *Sum[N]) status() *status                   { return &s.s.bad }
-func (s *Sum[N]) failure() error                    { return s.s.bad.err() }
+func (s *Sum[N]) status() *aggcell.Status           { return &s.s.bad }
+func (s *Sum[N]) failure() error                    { return s.s.bad.Err() }
 func (s *Sum[N]) detach()                           {}
 func (s *Sum[N]) load(cells []byte) ([]byte, error) { return s.s.load(cells, kindOf[N](), false) }
 
@@ -324,8 +292,8 @@ func (m *Mean[N]) describe() (fn, typ string, err error) {
 	return "avg", typ, err
 }
 func (m *Mean[N]) append(dst []byte) []byte          { return m.s.append(dst, kindOf[N](), true) }
-func (m *Mean[N]) status() *status                   { return &m.s.bad }
-func (m *Mean[N]) failure() error                    { return m.s.bad.err() }
+func (m *Mean[N]) status() *aggcell.Status           { return &m.s.bad }
+func (m *Mean[N]) failure() error                    { return m.s.bad.Err() }
 func (m *Mean[N]) detach()                           {}
 func (m *Mean[N]) load(cells []byte) ([]byte, error) { return m.s.load(cells, kindOf[N](), true) }
 
@@ -333,14 +301,14 @@ func (m *Mean[N]) load(cells []byte) ([]byte, error) { return m.s.load(cells, ki
 type extreme[N Ordered] struct {
 	v   N
 	typ mem.Type[N] // zero as long as there is no value
-	bad status
+	bad aggcell.Status
 }
 
 func (e *extreme[N]) add(x N, max bool) {
 	if e.typ.Kind() == mem.None {
 		typ := mem.TypeFor[N]()
 		if _, err := valueOf(typ.Scalar(&x)); err != nil {
-			e.bad = cannotHold
+			e.bad = aggcell.CannotHold
 			return
 		}
 		e.v, e.typ = x, typ
@@ -355,31 +323,31 @@ func (e *extreme[N]) add(x N, max bool) {
 	}
 	v, err := valueOf(e.typ.Scalar(&x))
 	if err != nil {
-		e.bad = cannotHold
+		e.bad = aggcell.CannotHold
 		return
 	}
 	best, err := valueOf(e.typ.Scalar(&e.v))
 	if err != nil {
 		panic("agg: a value went out of range while it was kept: " + err.Error())
 	}
-	if Better(max, best, v) {
+	if aggcell.Better(max, best, v) {
 		e.v = x
 	}
 }
 
 func (e *extreme[N]) append(dst []byte, max bool) []byte {
 	if e.typ.Kind() == mem.None {
-		return AppendMinMax(dst, max, value.NullValue())
+		return aggcell.AppendMinMax(dst, max, value.NullValue())
 	}
 	v, err := valueOf(e.typ.Scalar(&e.v))
 	if err != nil {
 		panic("agg: a value went out of range while it was kept: " + err.Error())
 	}
-	return AppendMinMax(dst, max, v)
+	return aggcell.AppendMinMax(dst, max, v)
 }
 
-func (e *extreme[N]) load(cells []byte, t tag) (rest []byte, err error) {
-	b, err := open(cells, t)
+func (e *extreme[N]) load(cells []byte, t aggcell.Tag) (rest []byte, err error) {
+	b, err := aggcell.Open(cells, t)
 	if err != nil {
 		return nil, err
 	}
@@ -428,10 +396,10 @@ func (m Min[N]) String() string { return m.e.text() }
 
 func (m *Min[N]) describe() (fn, typ string, err error) { return describeCell[N]("min") }
 func (m *Min[N]) append(dst []byte) []byte              { return m.e.append(dst, false) }
-func (m *Min[N]) status() *status                       { return &m.e.bad }
-func (m *Min[N]) failure() error                        { return m.e.bad.err() }
+func (m *Min[N]) status() *aggcell.Status               { return &m.e.bad }
+func (m *Min[N]) failure() error                        { return m.e.bad.Err() }
 func (m *Min[N]) detach()                               {}
-func (m *Min[N]) load(cells []byte) ([]byte, error)     { return m.e.load(cells, tagMin) }
+func (m *Min[N]) load(cells []byte) ([]byte, error)     { return m.e.load(cells, aggcell.TagMin) }
 
 // Max keeps the greatest value. -0 equals 0, and NaN is above all numbers.
 type Max[N Ordered] struct{ e extreme[N] }
@@ -447,10 +415,10 @@ func (m Max[N]) String() string { return m.e.text() }
 
 func (m *Max[N]) describe() (fn, typ string, err error) { return describeCell[N]("max") }
 func (m *Max[N]) append(dst []byte) []byte              { return m.e.append(dst, true) }
-func (m *Max[N]) status() *status                       { return &m.e.bad }
-func (m *Max[N]) failure() error                        { return m.e.bad.err() }
+func (m *Max[N]) status() *aggcell.Status               { return &m.e.bad }
+func (m *Max[N]) failure() error                        { return m.e.bad.Err() }
 func (m *Max[N]) detach()                               {}
-func (m *Max[N]) load(cells []byte) ([]byte, error)     { return m.e.load(cells, tagMax) }
+func (m *Max[N]) load(cells []byte) ([]byte, error)     { return m.e.load(cells, aggcell.TagMax) }
 
 // codecs holds a *value.Row[V] per type V.
 var codecs sync.Map

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/mem"
 	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/state"
@@ -289,7 +290,7 @@ func describe(cells []cellAt, name string, index []int, acc accumulator) ([]cell
 	}
 	return append(cells, cellAt{
 		column: state.Column{Name: name, Type: typ, Agg: fn}, index: index,
-		exact: Exact(acc.append(nil)),
+		exact: aggcell.Exact(acc.append(nil)),
 	}), nil
 }
 
@@ -297,8 +298,8 @@ func describe(cells []cellAt, name string, index []int, acc accumulator) ([]cell
 type fields[T, A any] struct {
 	add    func(*A, T)
 	cells  []cellAt
-	parts  []mem.Part[A, accumulator] // by cell
-	status mem.Flags[A, status]       // checks the status of all cells after each value, without interface calls
+	parts  []mem.Part[A, accumulator]   // by cell
+	status mem.Flags[A, aggcell.Status] // checks the status of all cells after each value, without interface calls
 	names  []string
 	exact  bool
 	err    error
@@ -335,7 +336,9 @@ func (f *fields[T, A]) Err() error         { return f.err }
 func (f *fields[T, A]) Exact() bool        { return f.exact }
 func (f *fields[T, A]) NewTable() Table[T] { return &table[T, A]{f: f} }
 
-func (f *fields[T, A]) Merge(dst, a, b []byte) ([]byte, error) { return mergeNamed(dst, a, b, f.names) }
+func (f *fields[T, A]) Merge(dst, a, b []byte) ([]byte, error) {
+	return aggcell.MergeNamed(dst, a, b, f.names)
+}
 
 func (f *fields[T, A]) Update(dst, old, delta []byte) ([]byte, error) {
 	if old == nil {
@@ -378,10 +381,10 @@ func (t *table[T, A]) failure(a *A) error {
 	}
 	acc := t.f.parts[i].In(a)
 	err := acc.failure()
-	if *acc.status() == cannotHold {
-		return batch.NewError(batch.Permanent, batch.CodeBadRecord, cellName(t.f.names, i), err, "filter such values out before they are aggregated")
+	if *acc.status() == aggcell.CannotHold {
+		return batch.NewError(batch.Permanent, batch.CodeBadRecord, aggcell.Name(t.f.names, i), err, "filter such values out before they are aggregated")
 	}
-	return overflow(cellName(t.f.names, i), err)
+	return aggcell.Overflow(aggcell.Name(t.f.names, i), err)
 }
 
 func (t *table[T, A]) Save(slot int) {

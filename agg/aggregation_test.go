@@ -16,6 +16,8 @@ import (
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
+	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -407,10 +409,10 @@ func TestCombineOfStructs(t *testing.T) {
 	if err := decode(value, &got); err != nil || !reflect.DeepEqual(got, span{2, 9, []string{"5", "9", "2"}}) {
 		t.Errorf("%+v, %v", got, err)
 	}
-	if agg.Exact(value) || a.Exact() {
+	if aggcell.Exact(value) || a.Exact() {
 		t.Error("a user's aggregate is exact")
 	}
-	if _, err := agg.Merge(nil, value, value); err == nil {
+	if _, err := aggcell.Merge(nil, value, value); err == nil {
 		t.Error("a store merges a user's aggregate")
 	}
 	long := agg.Combine("text", func(s string) string { return s }, func(a, b string) string { return a + b })
@@ -759,7 +761,7 @@ func BenchmarkMerge(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		var err error
-		if buf, err = agg.Merge(buf[:0], a, a); err != nil {
+		if buf, err = aggcell.Merge(buf[:0], a, a); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -788,4 +790,19 @@ func ExampleFields() {
 	}
 	fmt.Println(got.Views, got.Spent)
 	// Output: 3 500
+}
+
+func wantResults(t *testing.T, cells []byte, want ...string) {
+	t.Helper()
+	results, err := aggcell.Results(nil, cells)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, r := range results {
+		got = append(got, string(value.AppendJSON(nil, r)))
+	}
+	if strings.Join(got, "|") != strings.Join(want, "|") {
+		t.Errorf("%s, want %s", got, want)
+	}
 }

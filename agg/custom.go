@@ -7,6 +7,7 @@ import (
 	"reflect"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/usercode"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/state"
@@ -22,7 +23,7 @@ import (
 func Combine[T, A any](name string, lift func(T) A, combine func(A, A) A) Aggregation[T] {
 	c := &combiner[T, A]{name: name, lift: lift, combine: combine, mutable: isMutable(reflect.TypeFor[A]())}
 	c.row, c.err = value.RowOf[A](scalarName[A](name)...)
-	c.settler = newSettler(c.row, nil)
+	c.settler = newSettler(c.row)
 	return c
 }
 
@@ -91,10 +92,10 @@ func guard(name string, f func()) (err error) {
 }
 
 func readCustom[A any](name string, row *value.Row[A], cells []byte) (a A, err error) {
-	b, err := open(cells, tagCustom)
+	b, err := aggcell.Open(cells, aggcell.TagCustom)
 	if err == nil {
 		var rest []byte
-		if b, rest, err = readSized(b); err == nil && len(rest) > 0 {
+		if b, rest, err = aggcell.ReadSized(b); err == nil && len(rest) > 0 {
 			err = errors.New("other aggregates follow it")
 		}
 	}
@@ -102,13 +103,13 @@ func readCustom[A any](name string, row *value.Row[A], cells []byte) (a A, err e
 		a, err = row.Decode(b)
 	}
 	if err != nil {
-		return a, damaged([]string{name}, 0, err)
+		return a, aggcell.Damaged([]string{name}, 0, err)
 	}
 	return a, nil
 }
 
 func appendCustom[A any](dst []byte, name string, row *value.Row[A], a A) ([]byte, error) {
-	dst, err := appendSizedRow(append(dst, byte(tagCustom)), row, a)
+	dst, err := appendSizedRow(append(dst, byte(aggcell.TagCustom)), row, a)
 	if err != nil {
 		return dst, batch.NewError(batch.Permanent, batch.CodeUserError, "aggregate "+name, err, "make the function return a value that can be stored")
 	}
@@ -226,7 +227,7 @@ func newFolder[T, A any](name, fn string, step func(acc *A, has bool, v T), decl
 	f := &folder[T, A]{name: name, fn: fn, step: step, declared: declared}
 	var err error
 	f.row, f.err = value.RowOf[A](scalarName[A](name)...)
-	f.settler = newSettler(f.row, nil)
+	f.settler = newSettler(f.row)
 	if f.items, err = value.RowOf[T](); f.err == nil {
 		f.err = err
 	}
@@ -250,7 +251,7 @@ func (f *folder[T, A]) NewTable() Table[T]      { return &foldTable[T, A]{f: f} 
 
 // Merge concatenates the values of two deltas.
 func (f *folder[T, A]) Merge(dst, a, b []byte) ([]byte, error) {
-	return mergeNamed(dst, a, b, []string{f.name})
+	return aggcell.MergeNamed(dst, a, b, []string{f.name})
 }
 
 // Update folds the values of delta into old, one by one. Unlike in other aggregations, the two have different formats:
@@ -263,10 +264,10 @@ func (f *folder[T, A]) Update(dst, old, delta []byte) ([]byte, error) {
 			return dst, err
 		}
 	}
-	items, err := open(delta, tagList)
+	items, err := aggcell.Open(delta, aggcell.TagList)
 	if err == nil {
 		var rest []byte
-		if _, items, rest, err = readList(tagList, items); err == nil && len(rest) > 0 {
+		if _, items, rest, err = aggcell.ReadList(aggcell.TagList, items); err == nil && len(rest) > 0 {
 			err = errors.New("other aggregates follow it")
 		}
 	}
@@ -276,7 +277,7 @@ func (f *folder[T, A]) Update(dst, old, delta []byte) ([]byte, error) {
 		}
 	}
 	if err != nil {
-		return dst, damaged([]string{f.name}, 0, err)
+		return dst, aggcell.Damaged([]string{f.name}, 0, err)
 	}
 	return f.settler.appendChecked(dst, f.name, acc)
 }
@@ -286,7 +287,7 @@ func (f *folder[T, A]) fold(acc *A, has bool, items []byte) error {
 	var v, zero T
 	settles := f.settler.isNeeded()
 	for ; len(items) > 0; has = true {
-		encoded, rest, err := readSized(items)
+		encoded, rest, err := aggcell.ReadSized(items)
 		if err != nil {
 			return err
 		}

@@ -3,6 +3,7 @@ package agg
 import (
 	"encoding/binary"
 
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/value"
 )
 
@@ -45,9 +46,9 @@ func (c *combiner[T, A]) UpdateAll(dst, old []byte, deltas [][]byte) ([]byte, er
 func (f *folder[T, A]) MergeAll(dst []byte, deltas [][]byte) ([]byte, error) {
 	var total uint64
 	for _, delta := range deltas {
-		count, _, _, err := readList(tagList, delta[1:])
+		count, _, _, err := aggcell.ReadList(aggcell.TagList, delta[1:])
 		if err != nil {
-			return dst, damaged([]string{f.name}, 0, err)
+			return dst, aggcell.Damaged([]string{f.name}, 0, err)
 		}
 		total += uint64(count)
 	}
@@ -70,27 +71,27 @@ func (f *folder[T, A]) UpdateAll(dst, old []byte, deltas [][]byte) ([]byte, erro
 func (*combiner[T, A]) HalveDelta([]byte) (first, second []byte, n int) { return nil, nil, 0 }
 
 func (*folder[T, A]) HalveDelta(delta []byte) (first, second []byte, n int) {
-	count, items, _, err := readList(tagList, delta[1:])
+	count, items, _, err := aggcell.ReadList(aggcell.TagList, delta[1:])
 	if err != nil || count < 2 {
 		return nil, nil, 0
 	}
 	n = count / 2
 	rest := items
 	for range n {
-		_, rest, _ = readSized(rest) // readList has checked the lengths
+		_, rest, _ = aggcell.ReadSized(rest) // ReadList has checked the lengths
 	}
 	return appendValues(nil, uint64(n), items[:len(items)-len(rest)]), appendValues(nil, uint64(count-n), rest), n
 }
 
 // appendValues appends the delta of a folder.
 func appendValues(dst []byte, n uint64, items []byte) []byte {
-	return append(binary.AppendUvarint(append(dst, byte(tagList)), n), items...)
+	return append(binary.AppendUvarint(append(dst, byte(aggcell.TagList)), n), items...)
 }
 
 func (c *combiner[T, A]) DeltaJSON(delta []byte) []byte { return rowJSON(c.row, delta[1:]) }
 
 func (f *folder[T, A]) DeltaJSON(delta []byte) []byte {
-	_, items, _, err := readList(tagList, delta[1:])
+	_, items, _, err := aggcell.ReadList(aggcell.TagList, delta[1:])
 	if err != nil {
 		return nil
 	}
@@ -99,7 +100,7 @@ func (f *folder[T, A]) DeltaJSON(delta []byte) []byte {
 
 // rowJSON returns what appendSizedRow has encoded as an object with a member for each column, or nil if it is malformed.
 func rowJSON[A any](row *value.Row[A], sized []byte) []byte {
-	encoded, _, err := readSized(sized)
+	encoded, _, err := aggcell.ReadSized(sized)
 	if err != nil {
 		return nil
 	}

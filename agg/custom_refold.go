@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/value"
 )
 
@@ -37,7 +38,7 @@ func (f *folder[T, A]) readBack(stored []byte) ([]value.Value, error) {
 	if err != nil {
 		return nil, err
 	}
-	return Results(nil, cells)
+	return aggcell.Results(nil, cells)
 }
 
 func isClose(a, b value.Value) bool {

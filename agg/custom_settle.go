@@ -19,22 +19,21 @@ const maxSettledBytes = 1 << 10
 // settler gives an accumulator the changes that storing it would make.
 type settler[A any] struct {
 	row         *value.Row[A]
-	reading     *value.Reading
 	traits      value.Traits
 	hasDefaults func() bool
 }
 
-// newSettler accepts nil for both arguments.
-func newSettler[A any](row *value.Row[A], r *value.Reading) settler[A] {
+// newSettler accepts nil.
+func newSettler[A any](row *value.Row[A]) settler[A] {
 	if row == nil {
 		return settler[A]{}
 	}
-	return settler[A]{row: row, reading: r, traits: row.Traits(), hasDefaults: sync.OnceValue(row.HasDefaults)}
+	return settler[A]{row: row, traits: row.Traits(), hasDefaults: sync.OnceValue(row.HasDefaults)}
 }
 
 // isNeeded reports whether a user's method reads or writes a part of the accumulator.
 func (s *settler[A]) isNeeded() bool {
-	return s.traits.Has(value.CallsMarshaler) || s.traits.Has(value.SkipsUnmarshaler) && s.reading.CallsUnmarshalers()
+	return s.traits.Has(value.CallsMarshaler)
 }
 
 // settle returns a as it is read back, if an unmarshaler changes it. isLarge tells the caller to stop settling this
@@ -58,9 +57,9 @@ func (s *settler[A]) settle(a A) (_ A, isLarge bool) {
 }
 
 // checkLarge fails if the cells of an accumulator that is too large to be settled change when they are read back. The
-// result would depend on where batches end. A store that calls lone unmarshalers keeps accepting that, as its release did.
+// result would depend on where batches end.
 func (s *settler[A]) checkLarge(name string, cells []byte) error {
-	if len(cells) <= maxSettledBytes || !s.traits.Has(value.CallsMarshaler) || s.reading.CallsUnmarshalers() || s.hasDefaults() {
+	if len(cells) <= maxSettledBytes || !s.traits.Has(value.CallsMarshaler) || s.hasDefaults() {
 		return nil
 	}
 	back, err := readCustom(name, s.row, cells)

@@ -7,8 +7,6 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/agg"
-	"github.com/tridentd/tridentd/internal/base/aggport"
-	"github.com/tridentd/tridentd/internal/base/value"
 )
 
 // An allowance of zero is read as 100, and a capped amount as at most 100.
@@ -70,7 +68,7 @@ func inBatches[T any](t *testing.T, a agg.Aggregation[T], values []T, size int, 
 	return stored
 }
 
-func expectBacklogLikeLive[N ~int64](t *testing.T, r *value.Reading, note string, amounts []int64, want string) {
+func expectBacklogLikeLive[N ~int64](t *testing.T, note string, amounts []int64, want string) {
 	t.Helper()
 	var values []budget[N]
 	for _, amount := range amounts {
@@ -87,7 +85,6 @@ func expectBacklogLikeLive[N ~int64](t *testing.T, r *value.Reading, note string
 		"Reduce":  agg.Reduce("v", add),
 		"Combine": agg.Combine("v", func(b budget[N]) budget[N] { return b }, add),
 	} {
-		a = aggport.WithReading(a, r).(agg.Aggregation[budget[N]])
 		for how, got := range map[string][]byte{
 			"live":          inBatches(t, a, values, 1, true),
 			"one task":      inBatches(t, a, values, len(values), true),
@@ -101,16 +98,13 @@ func expectBacklogLikeLive[N ~int64](t *testing.T, r *value.Reading, note string
 }
 
 func TestUnmarshalerChangesABacklogLikeLiveInput(t *testing.T) {
-	old := new(value.Reading)
-	old.Choose(true)
 	throughZero := []int64{5, -5, -7}
 	for _, note := range []string{"", strings.Repeat("large ", 1000)} {
-		expectBacklogLikeLive[allowance](t, nil, note, throughZero, `{"N":93}`)
-		expectBacklogLikeLive[loneAllowance](t, old, note, throughZero, `{"N":93}`)
-		expectBacklogLikeLive[loneAllowance](t, new(value.Reading), note, throughZero, `{"N":-7}`)
+		expectBacklogLikeLive[allowance](t, note, throughZero, `{"N":93}`)
+		expectBacklogLikeLive[loneAllowance](t, note, throughZero, `{"N":-7}`)
 	}
-	expectBacklogLikeLive[allowance](t, nil, "", []int64{0, 0, 1}, `{"N":201}`)
-	expectBacklogLikeLive[capped](t, nil, "", []int64{90, 90, -30}, `{"N":70}`)
+	expectBacklogLikeLive[allowance](t, "", []int64{0, 0, 1}, `{"N":201}`)
+	expectBacklogLikeLive[capped](t, "", []int64{90, 90, -30}, `{"N":70}`)
 }
 
 func TestAnUnmarshalerMayNotChangeALargeAccumulator(t *testing.T) {

@@ -3,6 +3,7 @@ package agg
 import (
 	"reflect"
 
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/mem"
 )
 
@@ -110,7 +111,7 @@ func (t *combineTable[T, A]) decodeLogged(v loggedValue[A]) A {
 	}
 	a, err := t.c.row.Decode(v.encoded)
 	if err != nil {
-		panic(damaged([]string{t.c.name}, 0, err))
+		panic(aggcell.Damaged([]string{t.c.name}, 0, err))
 	}
 	return a
 }

@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/aggport"
 	"github.com/tridentd/tridentd/internal/base/mem"
@@ -70,25 +71,14 @@ func loadCells[A any](parts []mem.Part[A, accumulator], names []string, cells []
 	for i := range parts {
 		rest, err := parts[i].In(dst).load(cells)
 		if err != nil {
-			return damaged(names, i, err)
+			return aggcell.Damaged(names, i, err)
 		}
 		cells = rest
 	}
 	if len(cells) > 0 {
-		return damaged(names, -1, fmt.Errorf("%d bytes after the last aggregate", len(cells)))
+		return aggcell.Damaged(names, -1, fmt.Errorf("%d bytes after the last aggregate", len(cells)))
 	}
 	return nil
-}
-
-func init() { aggport.Results = countedResults }
-
-// countedResults implements aggport.Results.
-func countedResults(cells []byte, n int) ([]value.Value, error) {
-	results, err := Results(make([]value.Value, 0, n), cells)
-	if err == nil && len(results) != n {
-		err = damaged(nil, -1, fmt.Errorf("%d results for %d columns", len(results), n))
-	}
-	return results, err
 }
 
 // DecodeInto reads cells into dst, a struct of accumulators of the kinds and in the order that the cells were written
@@ -109,7 +99,7 @@ func DecodeInto[A any](cells []byte, dst *A) error {
 
 // Scalar returns the result of a single cell. Null is an error unless V is a pointer or of the form {V X; Valid bool}.
 func Scalar[V any](cells []byte) (v V, err error) {
-	results, err := Results(nil, cells)
+	results, err := aggcell.Results(nil, cells)
 	if err != nil {
 		return v, err
 	}

@@ -1,33 +1,27 @@
 package agg
 
 import (
-	"github.com/tridentd/tridentd/internal/base/aggport"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/probe"
 	"github.com/tridentd/tridentd/internal/base/value"
 )
 
-// This file lets a determinism check observe the user's functions in an aggregation.
+// This file implements aggport.Probed, which lets a determinism check observe the user's functions in an aggregation.
 
-func init() {
-	aggport.Functions = func(aggregation any) []*probe.Function {
-		if a, ok := aggregation.(interface{ functions() []*probe.Function }); ok {
-			return a.functions()
-		}
-		return nil
-	}
+func (c *combiner[T, A]) Probes() (any, []*probe.Function) {
+	c = new(*c)
+	return c, []*probe.Function{probe.Func1(&c.lift), probe.Func2(&c.combine)}
 }
 
-func (c *combiner[T, A]) functions() []*probe.Function {
-	return []*probe.Function{probe.Func1(&c.lift), probe.Func2(&c.combine)}
-}
-
-func (f *folder[T, A]) functions() []*probe.Function {
+func (f *folder[T, A]) Probes() (any, []*probe.Function) {
+	f = new(*f)
 	step := probe.Void3(&f.step)
 	step.Declared = f.declared
-	return []*probe.Function{step}
+	return f, []*probe.Function{step}
 }
 
-func (f *fields[T, A]) functions() []*probe.Function {
+func (f *fields[T, A]) Probes() (any, []*probe.Function) {
+	f = new(*f)
 	add := probe.Void2(&f.add)
 	add.Declared = f.declared
 	add.Viewer = func(argument any) func() probe.View {
@@ -45,12 +39,12 @@ func (f *fields[T, A]) functions() []*probe.Function {
 			return probe.View{Hidden: cells(), Output: func() any { return resultsByName(f.names, cells()) }}
 		}
 	}
-	return []*probe.Function{add}
+	return f, []*probe.Function{add}
 }
 
 // resultsByName returns the results of cells as text, or the error that prevents that.
 func resultsByName(names []string, cells []byte) any {
-	results, err := Results(nil, cells)
+	results, err := aggcell.Results(nil, cells)
 	if err != nil {
 		return err
 	}

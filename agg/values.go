@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/value"
 )
 
@@ -12,7 +13,7 @@ type held[V any] struct {
 	row  *value.Row[V]
 	cell []byte // empty as long as there is no value
 	err  error
-	bad  status
+	bad  aggcell.Status
 }
 
 // set replaces the value, unless v is null.
@@ -43,11 +44,11 @@ func null(cell []byte) bool {
 
 func (h *held[V]) fail(err error) {
 	if h.bad == 0 {
-		h.err, h.bad = err, cannotHold
+		h.err, h.bad = err, aggcell.CannotHold
 	}
 }
 
-func (h *held[V]) append(dst []byte, t tag) []byte {
+func (h *held[V]) append(dst []byte, t aggcell.Tag) []byte {
 	dst = append(dst, byte(t))
 	if len(h.cell) == 0 {
 		return value.AppendBinary(dst, value.NullValue())
@@ -55,8 +56,8 @@ func (h *held[V]) append(dst []byte, t tag) []byte {
 	return append(dst, h.cell...)
 }
 
-func (h *held[V]) load(cells []byte, t tag) (rest []byte, err error) {
-	b, err := open(cells, t)
+func (h *held[V]) load(cells []byte, t aggcell.Tag) (rest []byte, err error) {
+	b, err := aggcell.Open(cells, t)
 	if err != nil {
 		return nil, err
 	}
@@ -108,11 +109,11 @@ func (f First[V]) Value() (v V, ok bool) { return f.h.value() }
 func (f First[V]) String() string { return f.h.text() }
 
 func (f *First[V]) describe() (fn, typ string, err error) { return describeCell[V]("first") }
-func (f *First[V]) append(dst []byte) []byte              { return f.h.append(dst, tagFirst) }
-func (f *First[V]) status() *status                       { return &f.h.bad }
+func (f *First[V]) append(dst []byte) []byte              { return f.h.append(dst, aggcell.TagFirst) }
+func (f *First[V]) status() *aggcell.Status               { return &f.h.bad }
 func (f *First[V]) failure() error                        { return f.h.err }
 func (f *First[V]) detach()                               { f.h.cell = bytes.Clone(f.h.cell) }
-func (f *First[V]) load(cells []byte) ([]byte, error)     { return f.h.load(cells, tagFirst) }
+func (f *First[V]) load(cells []byte) ([]byte, error)     { return f.h.load(cells, aggcell.TagFirst) }
 
 // Last keeps the last value that isn't null, in the order of batches, source partitions and offsets.
 type Last[V any] struct{ h held[V] }
@@ -127,11 +128,11 @@ func (l Last[V]) Value() (v V, ok bool) { return l.h.value() }
 func (l Last[V]) String() string { return l.h.text() }
 
 func (l *Last[V]) describe() (fn, typ string, err error) { return describeCell[V]("last") }
-func (l *Last[V]) append(dst []byte) []byte              { return l.h.append(dst, tagLast) }
-func (l *Last[V]) status() *status                       { return &l.h.bad }
+func (l *Last[V]) append(dst []byte) []byte              { return l.h.append(dst, aggcell.TagLast) }
+func (l *Last[V]) status() *aggcell.Status               { return &l.h.bad }
 func (l *Last[V]) failure() error                        { return l.h.err }
 func (l *Last[V]) detach()                               { l.h.cell = bytes.Clone(l.h.cell) }
-func (l *Last[V]) load(cells []byte) ([]byte, error)     { return l.h.load(cells, tagLast) }
+func (l *Last[V]) load(cells []byte) ([]byte, error)     { return l.h.load(cells, aggcell.TagLast) }
 
 // Collect keeps all non-null values, ordered by batch, source partition and offset. It is unbounded, so use it for
 // short-lived keys, such as in windows.
@@ -145,7 +146,7 @@ type Collect[V any] struct {
 	n     int
 	cells []byte
 	err   error
-	bad   status
+	bad   aggcell.Status
 }
 
 // Add appends v.
@@ -171,7 +172,7 @@ func (c *Collect[V]) Add(v V) {
 
 func (c *Collect[V]) fail(err error) {
 	if c.bad == 0 {
-		c.err, c.bad = err, cannotHold
+		c.err, c.bad = err, aggcell.CannotHold
 	}
 }
 
@@ -194,7 +195,7 @@ func (c Collect[V]) Values() []V {
 
 // String returns the values as a JSON list.
 func (c Collect[V]) String() string {
-	v, _, err := result(nil, tagCollect, c.append(nil)[1:])
+	v, _, err := aggcell.Result(nil, aggcell.TagCollect, c.append(nil)[1:])
 	if err != nil {
 		panic("agg: encoded values can't be read: " + err.Error())
 	}
@@ -207,20 +208,20 @@ func (c *Collect[V]) describe() (fn, typ string, err error) {
 }
 
 func (c *Collect[V]) append(dst []byte) []byte {
-	return append(binary.AppendUvarint(append(dst, byte(tagCollect)), uint64(c.n)), c.cells...)
+	return append(binary.AppendUvarint(append(dst, byte(aggcell.TagCollect)), uint64(c.n)), c.cells...)
 }
-func (c *Collect[V]) status() *status { return &c.bad }
-func (c *Collect[V]) failure() error  { return c.err }
+func (c *Collect[V]) status() *aggcell.Status { return &c.bad }
+func (c *Collect[V]) failure() error          { return c.err }
 
 // detach has nothing to do, because Add only appends to cells and never changes the bytes that a copy sees.
 func (c *Collect[V]) detach() {}
 
 func (c *Collect[V]) load(cells []byte) (rest []byte, err error) {
-	b, err := open(cells, tagCollect)
+	b, err := aggcell.Open(cells, aggcell.TagCollect)
 	if err != nil {
 		return nil, err
 	}
-	n, items, rest, err := readList(tagCollect, b)
+	n, items, rest, err := aggcell.ReadList(aggcell.TagCollect, b)
 	if err != nil {
 		return nil, err
 	}

@@ -25,7 +25,6 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/spec"
 )
@@ -102,7 +101,7 @@ streams:
 	if err != nil {
 		b.Fatal(err)
 	}
-	pl, err := released.Unwrap(p.Plan())
+	pl, err := p.Plan()
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -117,7 +116,7 @@ func BenchmarkDrain(b *testing.B) {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
 			b.Fatal(err)
 		}
-		p := engine.Wrap(released.Of(pipeline(b, k, dir)))
+		p := engine.Wrap(pipeline(b, k, dir))
 		before := measure()
 		h, err := engine.Start(b.Context(), p, engine.Options{DataDir: dir, UntilCaughtUp: true, Fresh: true})
 		if err != nil {

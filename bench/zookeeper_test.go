@@ -14,7 +14,6 @@ import (
 	"github.com/tridentd/tridentd/connect/zookeeper"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
@@ -42,7 +41,7 @@ func BenchmarkDrainWithZooKeeper(b *testing.B) {
 				if kept {
 					pl.Coordination = plan.NewCoordination(pl.Name, tc.change(zookeeper.New(z.Addr).Chroot(z.Chroot(b, "bench"))))
 				}
-				p := engine.Wrap(released.Of(pl))
+				p := engine.Wrap(pl)
 				began, before := time.Now(), processorTime(b)
 				h, err := engine.Start(b.Context(), p, engine.Options{DataDir: dir, UntilCaughtUp: true, Fresh: true})
 				if err != nil {

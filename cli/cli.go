@@ -22,13 +22,13 @@ import (
 	"os"
 
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/base/quiet"
+	"github.com/tridentd/tridentd/internal/base/logging"
 	"github.com/tridentd/tridentd/internal/operate/command"
 )
 
 // Main runs the command in os.Args for a program with these pipelines, and exits the process.
 func Main(pipelines ...*engine.Pipeline) {
-	quiet.Libraries()
+	logging.SilenceLibraries()
 	os.Exit(Execute(context.Background(), os.Args[1:], os.Stdout, os.Stderr, pipelines...))
 }
 

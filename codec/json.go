@@ -3,9 +3,12 @@ package codec
 import (
 	"fmt"
 	"reflect"
+	"unicode/utf8"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/mem"
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/internal/format/jsonscan"
 	"github.com/tridentd/tridentd/internal/format/schemaid"
@@ -69,7 +72,14 @@ func (d *jsonDecode[T]) Decode(r *batch.Record, into *T) error {
 		return errNull
 	}
 	doc, _ := schemaid.Trim(r.Value)
-	v := reflect.ValueOf(into).Elem()
+	err := d.decode(doc, reflect.ValueOf(into).Elem())
+	if err != nil && !utf8.Valid(doc) {
+		return phrase.WithRemedy(err, remedy.NameEncoding)
+	}
+	return err
+}
+
+func (d *jsonDecode[T]) decode(doc []byte, v reflect.Value) error {
 	if d.node.str != nil {
 		return d.state.object(d.node.str, v, doc, d.inPath)
 	}

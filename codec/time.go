@@ -9,8 +9,8 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/mem"
 	"github.com/tridentd/tridentd/internal/base/timefmt"
+	"github.com/tridentd/tridentd/internal/change/plantext"
 	"github.com/tridentd/tridentd/internal/format/jsonscan"
-	"github.com/tridentd/tridentd/internal/format/plantext"
 )
 
 // The struct tags that say how a time is written.

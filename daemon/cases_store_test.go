@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	engexec "github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/test/e2e"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -198,7 +197,7 @@ func TestBatchAboveTheStoresLimit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	pl, err := released.Unwrap(sp.Plan())
+	pl, err := sp.Plan()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -27,12 +27,12 @@ import (
 
 	_ "github.com/tridentd/tridentd/adhoc" // for query --sql
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/base/quiet"
+	"github.com/tridentd/tridentd/internal/base/logging"
+	"github.com/tridentd/tridentd/internal/client/storm/stormzk"
 	"github.com/tridentd/tridentd/internal/client/zkconn"
 	"github.com/tridentd/tridentd/internal/lang/setting"
 	"github.com/tridentd/tridentd/internal/operate/command"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
-	"github.com/tridentd/tridentd/migrate/storm"
 	"github.com/tridentd/tridentd/spec"
 )
 
@@ -54,7 +54,7 @@ type Program struct {
 
 // Main runs the command in os.Args and exits the process.
 func (p Program) Main() {
-	quiet.Libraries()
+	logging.SilenceLibraries()
 	commands := p.commands()
 	commands.IsMain = true
 	os.Exit(commands.Execute(context.Background(), os.Args[1:], os.Stdout, os.Stderr))
@@ -95,5 +95,5 @@ func load(file string, options spec.Options) (*engine.Pipeline, error) {
 }
 
 func dialZooKeeper(servers []string, user, password string) (datadir.ZooKeeper, error) {
-	return storm.Connect(zkconn.Config{Servers: servers, User: user, Password: password, Logger: hclog.NewNullLogger()})
+	return stormzk.Connect(zkconn.Config{Servers: servers, User: user, Password: password, Logger: hclog.NewNullLogger()})
 }

@@ -19,8 +19,8 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/emitter/gen"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/base/humanize"
-	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/operate/command"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/spec"
@@ -72,13 +72,13 @@ func demoCommand() *cobra.Command {
 		Args:    command.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if o.rate < 1 {
-				return usage.Errorf("--rate %d: at least one record a second", o.rate)
+				return cmdline.UsageErrorf("--rate %d: at least one record a second", o.rate)
 			}
 			if o.workers < 1 || o.workers > demoSlots {
-				return usage.Errorf("--workers %d: expected 1 to %d", o.workers, demoSlots)
+				return cmdline.UsageErrorf("--workers %d: expected 1 to %d", o.workers, demoSlots)
 			}
 			if o.sql && o.workers > 1 {
-				return usage.Errorf("--workers cannot be used with --sql, because a cluster does not reload its file")
+				return cmdline.UsageErrorf("--workers cannot be used with --sql, because a cluster does not reload its file")
 			}
 			if o.sql && !cmd.Flags().Changed("rate") {
 				o.rate = demoSQLRate
@@ -141,7 +141,7 @@ func demo(ctx context.Context, o *demoOptions, s *command.Stopper, stderr io.Wri
 	}
 
 	messages := r.Messages(stderr)
-	fmt.Fprintf(messages, demoGreeting, brokers, humanize.Int(int64(o.rate)), file)
+	fmt.Fprintf(messages, demoGreeting, brokers, phrase.Int(int64(o.rate)), file)
 	if o.workers > 1 {
 		r.Worker = demoWorker(1)
 		fmt.Fprintf(messages, demoClusterGreeting, o.workers, file, filepath.Join(dir, "extra"))

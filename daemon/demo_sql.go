@@ -14,7 +14,7 @@ import (
 
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
-	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/operate/command"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 )
@@ -76,7 +76,7 @@ func demoSQL(ctx context.Context, o *demoOptions, s *command.Stopper, stderr io.
 
 // demoSQLNextSteps says what to try. url and postgres are the addresses that the demo serves, or empty.
 func demoSQLNextSteps(file string, rate int, url, postgres string) string {
-	text := fmt.Sprintf(demoSQLGreeting, humanize.Int(int64(rate)), file)
+	text := fmt.Sprintf(demoSQLGreeting, phrase.Int(int64(rate)), file)
 	if url != "" {
 		text += fmt.Sprintf("The console is at %s\n\n", url)
 	}

@@ -14,8 +14,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/names"
-	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/lang/starter"
 	"github.com/tridentd/tridentd/internal/operate/command"
 )
@@ -49,7 +49,7 @@ func initCommand() *cobra.Command {
 			"  " + topicExample + "\n" +
 			`  tridentd init --sql "$DATABASE_URL" --views` + "\n" +
 			`  tridentd init --sql "$DATABASE_URL" --table 'sales.*' -o shop.sql`,
-		RunE: func(cmd *cobra.Command, args []string) error { return usage.IfConfiguration(f.run(cmd, args)) },
+		RunE: func(cmd *cobra.Command, args []string) error { return cmdline.UsageIfConfiguration(f.run(cmd, args)) },
 	}
 	flags := cmd.Flags()
 	flags.StringVarP(&f.output, "output", "o", "", "the file to write, or - for standard output (default: NAME.yaml or NAME.sql)")
@@ -79,29 +79,29 @@ func (f *initFlags) run(cmd *cobra.Command, paths []string) error {
 	ofDatabase := slices.ContainsFunc(paths, isDatabaseURL)
 	switch {
 	case slices.Contains(paths, ""):
-		return usage.Errorf("an argument is empty; if it is a variable such as $%s, set it first", starter.URLVariable)
+		return cmdline.UsageErrorf("an argument is empty; if it is a variable such as $%s, set it first", starter.URLVariable)
 	case (f.sql || ofDatabase) && named && !inSQL:
-		return usage.Errorf("--output %s: the name of a file in SQL must end in .sql", f.output)
+		return cmdline.UsageErrorf("--output %s: the name of a file in SQL must end in .sql", f.output)
 	case (len(paths) == 0) == (f.topic == ""):
-		return usage.Errorf("name the files to sample, or a topic with --topic, or the URL of a database")
+		return cmdline.UsageErrorf("name the files to sample, or a topic with --topic, or the URL of a database")
 	case ofDatabase && len(paths) > 1:
-		return usage.Errorf("pass only the URL of the database, and select its tables with --table")
+		return cmdline.UsageErrorf("pass only the URL of the database, and select its tables with --table")
 	case !ofDatabase && len(f.tables)+len(f.excluded) > 0:
-		return usage.Errorf("--table and --exclude-table need a URL that begins with postgres://")
+		return cmdline.UsageErrorf("--table and --exclude-table need a URL that begins with postgres://")
 	case !ofDatabase && f.ignoreRowSecurity:
-		return usage.Errorf("--ignore-row-security needs a URL that begins with postgres://")
+		return cmdline.UsageErrorf("--ignore-row-security needs a URL that begins with postgres://")
 	case f.follow && f.views == nil:
-		return usage.Errorf("--follow needs --views")
+		return cmdline.UsageErrorf("--follow needs --views")
 	case f.follow && (f.ignoreRowSecurity || len(f.tables)+len(f.excluded) > 0):
-		return usage.Errorf("--follow takes no --table, --exclude-table or --ignore-row-security; declare such tables and views in the file")
+		return cmdline.UsageErrorf("--follow takes no --table, --exclude-table or --ignore-row-security; declare such tables and views in the file")
 	case !ofDatabase && f.views != nil:
-		return usage.Errorf("--views needs a URL that begins with postgres://")
+		return cmdline.UsageErrorf("--views needs a URL that begins with postgres://")
 	case f.topic == "" && (len(f.brokers) > 0 || f.registry != ""):
-		return usage.Errorf("--brokers and --registry need --topic, as in %s", topicExample)
+		return cmdline.UsageErrorf("--brokers and --registry need --topic, as in %s", topicExample)
 	case slices.ContainsFunc(paths, func(path string) bool { return strings.HasPrefix(path, "kafka://") }):
-		return usage.Errorf("a topic has no URL; name it as in %s", topicExample)
+		return cmdline.UsageErrorf("a topic has no URL; name it as in %s", topicExample)
 	case f.name != "" && pipelineName(f.name) != f.name:
-		return usage.Errorf("--name %q: use letters, digits, - and _, as in %s", f.name, pipelineName(f.name))
+		return cmdline.UsageErrorf("--name %q: use letters, digits, - and _, as in %s", f.name, pipelineName(f.name))
 	case ofDatabase:
 		return f.forDatabase(cmd, paths[0])
 	}
@@ -181,7 +181,7 @@ func pipelineName(text string) string {
 func writeNew(path string, content []byte) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if errors.Is(err, fs.ErrExist) {
-		return usage.Errorf("%s already exists; name another file with --output", path)
+		return cmdline.UsageErrorf("%s already exists; name another file with --output", path)
 	}
 	if err != nil {
 		return err

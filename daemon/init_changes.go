@@ -56,7 +56,7 @@ func avroSchemaOf(ctx context.Context, tagged []byte, registry *schema.Registry)
 	if err != nil {
 		return nil, err
 	}
-	return registry.AvroOf(ctx, tagged[:len(tagged)-len(rest)])
+	return schemacodec.LookupsOf(registry).AvroOf(ctx, tagged[:len(tagged)-len(rest)])
 }
 
 // avroEvents returns the change events among Avro records. It returns nil if the last record is not a change event.

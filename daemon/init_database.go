@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/relname"
-	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/client/pgsource"
 	"github.com/tridentd/tridentd/internal/lang/starter"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
@@ -78,7 +78,7 @@ func (f *initFlags) forDatabase(cmd *cobra.Command, url string) error {
 func (f *initFlags) readSchema(ctx context.Context, url string) (*pgsource.Schema, error) {
 	for _, pattern := range slices.Concat(f.tables, f.excluded, f.views) {
 		if _, err := path.Match(pattern, ""); err != nil {
-			return nil, usage.Errorf("%q is not a valid pattern of names; write it as orders, sales.orders or 'sales.*'", pattern)
+			return nil, cmdline.UsageErrorf("%q is not a valid pattern of names; write it as orders, sales.orders or 'sales.*'", pattern)
 		}
 	}
 	unused := slices.Concat(f.tables, f.excluded)
@@ -107,21 +107,21 @@ func (f *initFlags) readSchema(ctx context.Context, url string) (*pgsource.Schem
 		return nil, err
 	case f.follow: // a later migration may create the views
 	case slices.Contains(unusedViews, allViews):
-		return nil, usage.Errorf("the database %s has no views; without --views, init declares its tables", schema.Database)
+		return nil, cmdline.UsageErrorf("the database %s has no views; without --views, init declares its tables", schema.Database)
 	case len(unusedViews) > 0:
-		return nil, usage.Errorf("--views %s matches no view of the database %s; names are case-sensitive, and the default "+
+		return nil, cmdline.UsageErrorf("--views %s matches no view of the database %s; names are case-sensitive, and the default "+
 			"schema is public", unusedViews[0], schema.Database)
 	case len(unused) > 0:
 		flag := "--exclude-table"
 		if slices.Contains(f.tables, unused[0]) {
 			flag = "--table"
 		}
-		return nil, usage.Errorf("%s %s matches no table of the database %s; names are case-sensitive, the default schema "+
+		return nil, cmdline.UsageErrorf("%s %s matches no table of the database %s; names are case-sensitive, the default schema "+
 			"is public, and partitions are read through their parent", flag, unused[0], schema.Database)
 	case len(schema.Tables) == 0 && f.views != nil:
-		return nil, usage.Errorf("these views read no table that can be declared; select other views, or add one with --table")
+		return nil, cmdline.UsageErrorf("these views read no table that can be declared; select other views, or add one with --table")
 	case len(schema.Tables) == 0:
-		return nil, usage.Errorf("the database %s has no table to read; check the URL and --exclude-table", schema.Database)
+		return nil, cmdline.UsageErrorf("the database %s has no table to read; check the URL and --exclude-table", schema.Database)
 	}
 	return schema, nil
 }

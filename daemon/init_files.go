@@ -10,7 +10,7 @@ import (
 
 	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/emitter/file/container"
-	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/format/csvscan"
 	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
@@ -28,13 +28,13 @@ func sampleFiles(paths []string, p *starter.Pipeline) error {
 	for _, path := range paths {
 		path, matches, err := filesAt(path)
 		if err != nil {
-			return usage.Wrap(err)
+			return cmdline.UsageError(err)
 		}
 		if len(matches) == 0 && resemblesDatabase.MatchString(path) {
-			return usage.Errorf("%s: no such file; for a database, pass a URL that begins with postgres://", path)
+			return cmdline.UsageErrorf("%s: no such file; for a database, pass a URL that begins with postgres://", path)
 		}
 		if len(matches) == 0 {
-			return usage.Errorf("%s: no such file", path)
+			return cmdline.UsageErrorf("%s: no such file", path)
 		}
 		patterns = append(patterns, starter.Literal(relativeTo(p.File, path)))
 		files = append(files, matches...)
@@ -48,14 +48,14 @@ func sampleFiles(paths []string, p *starter.Pipeline) error {
 			return err
 		case len(s.Records) == 0 && s.Columns == nil && (s.Decode == "csv" || s.Decode == "string"): // it is empty
 		case len(samples) > 0 && s.Decode != samples[0].Decode:
-			return usage.Errorf("%s is %s, but %s is %s; name files of one format",
+			return cmdline.UsageErrorf("%s is %s, but %s is %s; name files of one format",
 				samples[0].Name, samples[0].Decode, path, s.Decode)
 		default:
 			samples = append(samples, s)
 		}
 	}
 	if len(samples) == 0 {
-		return usage.Errorf("%s is empty, so there is nothing to sample", files[0])
+		return cmdline.UsageErrorf("%s is empty, so there is nothing to sample", files[0])
 	}
 	p.Decode.Name = samples[0].Decode
 	if !isContainer(p.Decode.Name) {
@@ -154,11 +154,11 @@ func describeContainers(samples []file.Sample, p *starter.Pipeline) error {
 	var all []starter.Column
 	for _, s := range samples {
 		if len(s.Columns) != 1 {
-			return usage.Errorf("%s: its schema cannot be read", s.Name)
+			return cmdline.UsageErrorf("%s: its schema cannot be read", s.Name)
 		}
 		schema, err := schemacodec.ParseAvroWriter(s.Columns[0])
 		if err != nil {
-			return usage.Errorf("%s: its schema cannot be read: %v", s.Name, err)
+			return cmdline.UsageErrorf("%s: its schema cannot be read: %v", s.Name, err)
 		}
 		columns, err := sampleSchema(schema, schemadecode.Schemas{Container: true}, nil, s.Columns, s.Records)
 		if err != nil {

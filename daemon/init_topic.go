@@ -18,7 +18,8 @@ import (
 	"github.com/tridentd/tridentd/connect/kafka"
 	"github.com/tridentd/tridentd/connect/schema"
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/format/schemacodec"
 	"github.com/tridentd/tridentd/internal/format/schemaid"
 	"github.com/tridentd/tridentd/internal/lang/starter"
 	"github.com/tridentd/tridentd/internal/op/schemadecode"
@@ -33,7 +34,7 @@ func (f *initFlags) sampleTopic(ctx context.Context, p *starter.Pipeline) error 
 	connection := []starter.Setting{{Name: "brokers", Values: []string{starter.Literal(strings.Join(f.brokers, ","))}, List: true}}
 	if len(f.brokers) == 0 {
 		if os.Getenv("KAFKA_BROKERS") == "" {
-			return usage.Errorf("name the brokers with --brokers, or set KAFKA_BROKERS")
+			return cmdline.UsageErrorf("name the brokers with --brokers, or set KAFKA_BROKERS")
 		}
 		cluster, connection = kafka.FromEnv(), connectionFromEnv()
 	}
@@ -51,7 +52,7 @@ func (f *initFlags) sampleTopic(ctx context.Context, p *starter.Pipeline) error 
 	all := len(records)
 	records = slices.DeleteFunc(records, func(r batch.Record) bool { return r.Value == nil })
 	if len(records) == 0 {
-		return usage.Errorf("topic %s has no record with a value to sample; send it some, and run init again", f.topic)
+		return cmdline.UsageErrorf("topic %s has no record with a value to sample; send it some, and run init again", f.topic)
 	}
 	p.Records, p.SkipsTombstones = len(records), len(records) < all
 	var docs [][]byte
@@ -151,7 +152,7 @@ func (f *initFlags) describeTagged(ctx context.Context, records []batch.Record, 
 		return err
 	}
 	if f.registry == "" {
-		return usage.Errorf("the records of topic %s begin with the schema ID %s; name the registry with --registry",
+		return cmdline.UsageErrorf("the records of topic %s begin with the schema ID %s; name the registry with --registry",
 			f.topic, id)
 	}
 	registry, err := schema.New(schema.Config{URLs: []string{f.registry}})
@@ -169,10 +170,10 @@ func (f *initFlags) describeTagged(ctx context.Context, records []batch.Record, 
 	}
 	var listed listedSchema
 	format, from := "avro", schemadecode.Schemas{Registry: registry}
-	if listed, err = registry.AvroOf(ctx, last.Value[:len(last.Value)-len(rest)]); err != nil {
+	if listed, err = schemacodec.LookupsOf(registry).AvroOf(ctx, last.Value[:len(last.Value)-len(rest)]); err != nil {
 		tag, _, protoErr := schemaid.Split(last, true)
 		if protoErr == nil {
-			listed, protoErr = registry.MessageOf(ctx, tag)
+			listed, protoErr = schemacodec.LookupsOf(registry).MessageOf(ctx, tag)
 		}
 		if protoErr != nil {
 			return err

@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/tridentd/tridentd/internal/base/humanize"
-	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/command"
 	"github.com/tridentd/tridentd/spec"
@@ -41,7 +41,7 @@ func testCommand(options spec.Options) *cobra.Command {
 				return err
 			}
 			if len(args) == 0 {
-				return usage.Errorf("name the file of a pipeline, or of its tests")
+				return cmdline.UsageErrorf("name the file of a pipeline, or of its tests")
 			}
 			return f.test(cmd.Context(), args, options, cmd.OutOrStdout(), cmd.ErrOrStderr())
 		},
@@ -64,7 +64,7 @@ type testSuite struct {
 func (f *testFlags) test(ctx context.Context, files []string, options spec.Options, stdout, stderr io.Writer) error {
 	pattern, err := regexp.Compile(f.run)
 	if err != nil {
-		return usage.Errorf("--run: %w", err)
+		return cmdline.UsageErrorf("--run: %w", err)
 	}
 	// Load all files first, so that their errors are reported before any test runs.
 	var suites []testSuite
@@ -81,7 +81,7 @@ func (f *testFlags) test(ctx context.Context, files []string, options spec.Optio
 		suites = append(suites, testSuite{file, p, tests})
 	}
 	if len(wrong) > 0 {
-		return usage.Wrap(errors.Join(wrong...))
+		return cmdline.UsageError(errors.Join(wrong...))
 	}
 	report := &testReport{out: stdout, err: stderr}
 	if f.format != command.FormatTable {
@@ -94,7 +94,7 @@ func (f *testFlags) test(ctx context.Context, files []string, options spec.Optio
 			}
 			out, err := spectest.RunTest(ctx, s.pipeline, test, f.checks)
 			if p, ok := errors.AsType[spec.Problem](err); ok {
-				return usage.Wrap(p)
+				return cmdline.UsageError(p)
 			}
 			if err != nil {
 				return err
@@ -155,7 +155,7 @@ func (r *testReport) add(out *spectest.Outcome) error {
 
 func (r *testReport) print(out *spectest.Outcome) error {
 	if len(out.Failures) == 0 {
-		_, err := fmt.Fprintf(r.out, "ok    %s: %s, %s\n", out.Test.Name, humanize.Count(int64(out.Batches), "batch", "batches"), humanize.Records(out.Records))
+		_, err := fmt.Fprintf(r.out, "ok    %s: %s, %s\n", out.Test.Name, phrase.Count(int64(out.Batches), "batch", "batches"), phrase.Records(out.Records))
 		return err
 	}
 	_, err := fmt.Fprintf(r.out, "FAIL  %s\n", out.Test.Name)
@@ -170,7 +170,7 @@ func (r *testReport) print(out *spectest.Outcome) error {
 // end prints the summary, and returns an error if a test failed or none ran.
 func (r *testReport) end(pattern *regexp.Regexp) error {
 	if r.tests == 0 {
-		return usage.Errorf("--run %s: no test has such a name", pattern)
+		return cmdline.UsageErrorf("--run %s: no test has such a name", pattern)
 	}
 	if r.rows != nil {
 		if err := r.rows.End(); err != nil {
@@ -178,9 +178,9 @@ func (r *testReport) end(pattern *regexp.Regexp) error {
 		}
 	}
 	if r.failed > 0 {
-		return fmt.Errorf("%d of %s failed", r.failed, humanize.Count(int64(r.tests), "test", "tests"))
+		return fmt.Errorf("%d of %s failed", r.failed, phrase.Count(int64(r.tests), "test", "tests"))
 	}
-	fmt.Fprintf(r.err, "%s passed\n", humanize.Count(int64(r.tests), "test", "tests"))
+	fmt.Fprintf(r.err, "%s passed\n", phrase.Count(int64(r.tests), "test", "tests"))
 	return nil
 }
 

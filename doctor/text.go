@@ -2,9 +2,9 @@ package doctor
 
 import (
 	"fmt"
-	"math"
-	"strconv"
 	"time"
+
+	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
 // Duration formats a duration in its two largest units.
@@ -29,15 +29,4 @@ func Duration(d time.Duration) string {
 }
 
 // Bytes formats a number of bytes in its largest unit.
-func Bytes(n int64) string {
-	units := []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB"}
-	f, i := float64(n), 0
-	for f >= 1024 && i < len(units)-1 {
-		f /= 1024
-		i++
-	}
-	if f >= 10 {
-		return fmt.Sprintf("%.0f %s", f, units[i])
-	}
-	return strconv.FormatFloat(math.Round(f*10)/10, 'f', -1, 64) + " " + units[i]
-}
+func Bytes(n int64) string { return phrase.Bytes(n) }

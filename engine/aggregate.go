@@ -9,13 +9,14 @@ import (
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/aggport"
 	"github.com/tridentd/tridentd/internal/base/keytable"
 	"github.com/tridentd/tridentd/internal/base/mem"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/format/plantext"
+	"github.com/tridentd/tridentd/internal/change/plantext"
 	"github.com/tridentd/tridentd/internal/op/aggregate"
 	"github.com/tridentd/tridentd/internal/op/custom"
 	"github.com/tridentd/tridentd/internal/op/keyedwindow"
@@ -31,8 +32,7 @@ import (
 // see [WriteThrough].
 func Aggregate[K comparable, T any](g Grouped[K, T], name string, a agg.Aggregation[T], to ...Outside) *State[K] {
 	p := g.s.p
-	a = withReading(p, a)
-	p.watchAggregation(new("aggregate "+name), a)
+	a = watchedAggregation(p, new("aggregate "+name), a)
 	for _, o := range to {
 		WriteThrough(p, name, o)
 	}
@@ -48,8 +48,8 @@ func Aggregate[K comparable, T any](g Grouped[K, T], name string, a agg.Aggregat
 		return s
 	}
 	windows := g.windows.settings()
-	lists := !a.Exact() && a.Err() == nil && !agg.HasCombine(a.Columns()) && agg.HasLists(zero(a))
-	mergeable := a.Exact() || lists && agg.Appendable(zero(a))
+	lists := !a.Exact() && a.Err() == nil && !aggcell.HasCombine(a.Columns()) && aggcell.HasLists(zero(a))
+	mergeable := a.Exact() || lists && aggcell.Appendable(zero(a))
 	e := aggregate.Persistent{
 		Aggregate: keyedwindow.Aggregate{Merge: a.Merge, Update: a.Update, Lists: lists, Custom: p.customOf("aggregate "+name, a)},
 		State:     name, Key: g.codec.Columns(), Values: a.Columns(), Windows: windows,
@@ -110,8 +110,8 @@ func (g Grouped[K, T]) exchange(name string, a agg.Aggregation[T], e *plan.Excha
 		c.step = "aggregate " + name
 		c.canUncombine = e.Custom != nil && e.Custom.CombinesIn(c.step)
 		c.locator = newLocator(c.step, a, c.timed)
-		c.lists = a.Err() == nil && !agg.HasCombine(a.Columns()) && agg.HasLists(zero(a))
-		c.canFlushEarly = !c.timed && (a.Exact() || c.lists && agg.Appendable(zero(a)))
+		c.lists = a.Err() == nil && !aggcell.HasCombine(a.Columns()) && aggcell.HasLists(zero(a))
+		c.canFlushEarly = !c.timed && (a.Exact() || c.lists && aggcell.Appendable(zero(a)))
 		c.content = spill.Content{Op: "aggregate", What: "the groups of " + name + " in one partition", Remedy: phrase.Plain("lower the batch's MaxRecords")}
 		if w := g.windows; w != nil && w.late.n != nil && w.late.from.exchange == e {
 			c.late = w.late.n.build(b)
@@ -246,7 +246,7 @@ func (c *combine[K, T]) slotBytes(slot int) int {
 }
 
 func (c *combine[K, T]) reset(rc *rec) {
-	c.uncombined = c.p.exchanges[c.index].SortsRows(&rc.tc.Legacy) || slices.Contains(rc.tc.Uncombined, c.step)
+	c.uncombined = c.p.exchanges[c.index].Ordered || slices.Contains(rc.tc.Uncombined, c.step)
 	if c.uncombined { // clearing the tables of a combined batch for each value would be slow
 		c.slots = map[groupKey[K]]int32{}
 		c.texts = keytable.Table{}
@@ -356,7 +356,7 @@ func (c *combine[K, T]) put(rc *rec, start int64, v T) bool {
 		switch {
 		case c.timed && ok:
 			c.latest.Note(int(slot), rc.time)
-		case c.timed && !rc.tc.Legacy.KeepsFailedCalls:
+		case c.timed:
 			c.runs.Undo()
 		}
 		return ok
@@ -397,7 +397,7 @@ func windowKeyBytes(w *state.Window) int {
 func (c *combine[K, T]) addCarefully(rc *rec, k groupKey[K], slot int32, v T) bool {
 	var ok bool
 	var err error
-	if c.canUncombine && !rc.tc.Legacy.RejectsCombinedValues {
+	if c.canUncombine {
 		ok, err = c.addToPartial(rc, int(slot), v)
 	} else {
 		ok, err = addCarefully(rc, c.table, c.locator, int(slot), c.step, v)
@@ -513,8 +513,7 @@ type Total[K comparable, R any] struct {
 // on a row, that row is a bad record, which represents all records of its key in the batch.
 func BatchAggregate[R any, K comparable, T any](g Grouped[K, T], name string, a agg.Aggregation[T]) Stream[Total[K, R]] {
 	p := g.s.p
-	a = withReading(p, a)
-	p.watchAggregation(new("batch aggregate "+name), a)
+	a = watchedAggregation(p, new("batch aggregate "+name), a)
 	p.checkName("batch aggregate", name)
 	if p.hasStage(name) {
 		p.errorf("two batch aggregates are named %q", name)
@@ -532,7 +531,7 @@ func BatchAggregate[R any, K comparable, T any](g Grouped[K, T], name string, a 
 	if g.codec == nil {
 		return out
 	}
-	written := p.cellWriters(cellTypes(a))
+	written := cellWriters(cellTypes(a))
 	if _, err := decoderOf[R](a.Columns(), written); err != nil {
 		p.errorf("batch aggregate %s: %w", name, err)
 		return out

@@ -10,7 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/probe"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/format/plantext"
+	"github.com/tridentd/tridentd/internal/change/plantext"
 	"github.com/tridentd/tridentd/internal/op/asof"
 	"github.com/tridentd/tridentd/internal/op/cdc"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -167,7 +167,7 @@ func lookedUp(sources []*sourceDef) (standIns []*sourceDef) {
 // waitIn declares the state in which the values from the given sources wait for the table's watermark.
 func (l *asOf[T, K, V]) waitIn(waiting *plan.State, sources []*sourceDef, retention time.Duration) {
 	p := l.o.p
-	waiting.AsOf = &plan.AsOf{Keep: retention}
+	waiting.AsOf = &plan.AsOf{Keep: retention, Step: l.o.name}
 	p.timed[waiting] = l.table.sources
 	for _, s := range sources {
 		if s.plan.Time == nil {
@@ -194,7 +194,7 @@ func (p *Pipeline) linkAsOf(index map[*sourceDef]int) {
 			}
 		}
 		if st.AsOf != nil {
-			st.AsOf = &plan.AsOf{Table: st.TimeSources, Keep: st.AsOf.Keep}
+			st.AsOf = &plan.AsOf{Table: st.TimeSources, Keep: st.AsOf.Keep, Step: st.AsOf.Step}
 		}
 	}
 	for _, r := range p.asOfReaders {

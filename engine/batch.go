@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/transient"
+	"github.com/tridentd/tridentd/internal/base/usercode"
 )
 
 // Batch gives a function access to the batch that it runs in. Everything in it is recorded, and is the same when the
@@ -57,10 +57,10 @@ func (b *Batch) Rand() *batch.Rand {
 
 // Transient marks a function's error as temporary: the whole batch is retried with backoff, and the record is not a bad
 // record. Transient(nil) is nil.
-func Transient(err error) error { return transient.Mark(err) }
+func Transient(err error) error { return usercode.MarkTransient(err) }
 
 // IsTransient reports whether err was marked by [Transient].
-func IsTransient(err error) bool { return transient.Is(err) }
+func IsTransient(err error) bool { return usercode.IsTransient(err) }
 
 // asTransient converts an error marked by Transient to a batch.Error. It returns nil for any other error.
 func asTransient(err error, step string) *batch.Error {

@@ -7,9 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/codec"
-	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/enc"
-	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/probe"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/format/debezium"
@@ -41,7 +39,6 @@ func Capture[K comparable, V any](
 		p.errorf("state %s: value: %w", name, err)
 		return t
 	}
-	rows = rows.With(p.reading()) // typed readers depend on it even if no operator does
 	schema := state.Schema{Name: name, Kind: "rows", Key: keys.Columns(), Values: rows.Columns()}
 	for _, k := range schema.Key {
 		if !slices.ContainsFunc(schema.Values, func(c state.Column) bool { return c.Name == k.Name }) {
@@ -290,27 +287,3 @@ func (p *Pipeline) watchColumns(pl *plan.Plan) {
 
 // changeDecoder is the part of a debezium.Format's decoder that the engine uses.
 type changeDecoder interface{ ChangeDecoder() *debezium.Decoder }
-
-// withoutZones returns the plan in which the outdated sources ignore the zones of change events, as they did in release
-// 7c4376b5. See cdc.CorrectZones.
-func withoutZones(pl *plan.Plan, outdated []string) (*plan.Plan, error) {
-	old := *pl
-	old.Definition, old.Sources = cdc.WithoutZones(*pl.Definition, outdated), slices.Clone(pl.Sources)
-	for i, s := range pl.Sources {
-		if !slices.Contains(outdated, plan.OutdatedSource(s.ID)) {
-			continue
-		}
-		if t, ok := s.NewTask().(cdc.ChangeTask); !ok || t.ChangeDecoder() == nil {
-			return nil, phrase.NewError(batch.Permanent, batch.CodePlanChanged, "open",
-				fmt.Errorf("source %s wraps a debezium.Format with a declared zone, which the stored states have ignored", s.ID),
-				phrase.Of("%s for each state that the source feeds", cmdline.Migrate.With(cmdline.Rebuild.Placeholder("STATE")).Run()))
-		}
-		old.Sources[i] = new(*s)
-		old.Sources[i].NewTask = func() plan.Task {
-			t := s.NewTask()
-			t.(cdc.ChangeTask).ChangeDecoder().IgnoreZones()
-			return t
-		}
-	}
-	return &old, nil
-}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/shape"
-	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/gotype"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -108,16 +107,21 @@ func (c Conversion) arguments(s *storedState, inMap string) (map[string]*shape.S
 // reshape implements plan.Reshaper.
 func (p *Pipeline) reshape(name string, types map[string]plan.Reshaping) map[string]plan.RewriteRow {
 	s := p.storedIn(name)
-	r := reshaping{s, types, p.types.conversions, new(convertedRow), p.reading()}
+	r := reshaping{state: s, types: types, conversions: p.types.conversions, row: new(convertedRow)}
 	byRole := s.rewrite(r)
 	if r.takesKeys() {
 		byRole = r.withKeys(byRole, len(p.keyedSchema(name).Key))
 	}
-	rewriters := map[string]plan.RewriteRow{}
-	for role, rewrite := range byRole { // order: the result is a map
-		rewriters[role.Of(name)] = rewrite
+	return byRole.byName(name)
+}
+
+// byName returns the functions by the names of the states that belong to owner.
+func (all rewriters) byName(owner string) map[string]plan.RewriteRow {
+	named := map[string]plan.RewriteRow{}
+	for role, rewrite := range all { // order: the result is a map
+		named[role.Of(owner)] = rewrite
 	}
-	return rewriters
+	return named
 }
 
 // reshaping is what a migration does to the types of one state.
@@ -126,7 +130,8 @@ type reshaping struct {
 	types       map[string]plan.Reshaping
 	conversions []Conversion
 	row         *convertedRow
-	reading     *value.Reading
+	// check, unless it is nil, gets each decoded value of the types, and no value is rewritten.
+	check func(t *gotype.Type, v any) error
 }
 
 // origins returns the previous position of each field of the named type, or -1.
@@ -167,7 +172,6 @@ func (r reshaping) values(name string) plan.RewriteValue {
 	} else {
 		c := r.conversions[how.Conversion]
 		from, _ = gotype.Of(c.from, to.Encoding) // planConversions has checked it
-		from.ReadWith(r.reading)
 		convert = c.call
 	}
 	return func(stored []byte) (rewritten []byte, err error) {
@@ -182,6 +186,9 @@ func (r reshaping) values(name string) plan.RewriteValue {
 		v, err := from.Decode(how.Stored, stored)
 		if err != nil {
 			return nil, err
+		}
+		if r.check != nil {
+			return stored, r.check(to, v)
 		}
 		if v, err = convert(r.row, v); err == nil {
 			rewritten, err = to.Encode(v)

@@ -1,7 +1,7 @@
 package engine
 
 import (
-	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/op/custom"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -22,7 +22,7 @@ func customOf(step string, a aggregation) *custom.Aggregate {
 func (p *Pipeline) customOf(step string, a aggregation) *custom.Aggregate {
 	aggregate := customOf(step, a)
 	if aggregate != nil {
-		aggregate.Combines = agg.HasCombine(a.Columns()) && p.outer == nil
+		aggregate.Combines = aggcell.HasCombine(a.Columns()) && p.outer == nil
 	}
 	return aggregate
 }
@@ -53,7 +53,6 @@ func (t *customTotal) of(rc *rec, key, deltas []byte) []byte {
 	t.rc = rc
 	c := &t.context
 	c.Batch = rc.tc.Batch
-	c.Legacy = rc.tc.Legacy
 	c.Skipped = rc.tc.Skipped
 	c.OnBad = rc.tc.OnBad
 	c.StepPolicies = rc.tc.StepPolicies

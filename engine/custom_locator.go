@@ -4,8 +4,8 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/op/custom"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
@@ -25,7 +25,7 @@ func newLocator(step string, a aggregation, timed bool) *locator {
 	if aggregate == nil {
 		return nil
 	}
-	return &locator{aggregate: aggregate, origins: custom.Origins{Combined: agg.HasCombine(a.Columns())}, timed: timed}
+	return &locator{aggregate: aggregate, origins: custom.Origins{Combined: aggcell.HasCombine(a.Columns())}, timed: timed}
 }
 
 func (l *locator) reset() {
@@ -62,7 +62,7 @@ func (l *locator) undoes(rc *rec, step string) bool {
 	if l == nil || !l.origins.Combined {
 		return true
 	}
-	return rc.tc.Policy(plan.RejectBad, step) != plan.Stop && !rc.tc.Legacy.KeepsFailedCalls
+	return rc.tc.Policy(plan.RejectBad, step) != plan.Stop
 }
 
 // slotEncoder is an agg.Table of any type.

@@ -31,7 +31,7 @@ func TestDefinitionFollowsEachStateToItsSources(t *testing.T) {
 		}
 		ways := map[string][]plan.Path{}
 		for _, s := range pl.Definition.States {
-			ways[s.Schema.Name] = s.Ways
+			ways[s.Schema.Name] = s.Paths
 		}
 		return ways
 	}

@@ -11,38 +11,31 @@ import (
 	"github.com/tridentd/tridentd/sink/filesink"
 )
 
-func TestOnlyNewBatchesOfJSONSinksOmitHiddenFields(t *testing.T) {
+func TestJSONSinksOmitHiddenFields(t *testing.T) {
 	t.Parallel()
 	type login struct {
 		User  string
 		Token string `json:"-"`
 	}
 	const line, table = `{"user":"u","token":"t"}` + "\n", "user,token\nu,t\n"
-	for initial, wantJSON := range map[bool]string{true: line, false: `{"user":"u"}` + "\n"} {
-		dir := t.TempDir()
-		if err := os.WriteFile(filepath.Join(dir, "in"), []byte(line), 0o600); err != nil {
-			t.Fatal(err)
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "in"), []byte(line), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	p := engine.New("logins")
+	logins := engine.From(p, "logins", file.Paths(filepath.Join(dir, "in")), codec.JSON[login]())
+	engine.To(logins, "json", filesink.JSON[login](filepath.Join(dir, "json")))
+	engine.To(logins, "csv", filesink.CSV[login](filepath.Join(dir, "csv")))
+	if err := engine.Run(t.Context(), p, engine.Options{DataDir: t.TempDir(), UntilCaughtUp: true}); err != nil {
+		t.Fatal(err)
+	}
+	for pattern, want := range map[string]string{"json/*.jsonl": `{"user":"u"}` + "\n", "csv/*.csv": table} {
+		paths, err := filepath.Glob(filepath.Join(dir, pattern))
+		if err != nil || len(paths) != 1 {
+			t.Fatalf("%s: %v, %v", pattern, paths, err)
 		}
-		p := engine.New("logins")
-		logins := engine.From(p, "logins", file.Paths(filepath.Join(dir, "in")), codec.JSON[login]())
-		engine.To(logins, "json", filesink.JSON[login](filepath.Join(dir, "json")))
-		engine.To(logins, "csv", filesink.CSV[login](filepath.Join(dir, "csv")))
-		pl, err := p.Plan()
-		if err != nil {
-			t.Fatal(err)
-		}
-		pl.KeepsInitial = initial
-		if err := engine.Run(t.Context(), p, engine.Options{DataDir: t.TempDir(), UntilCaughtUp: true}); err != nil {
-			t.Fatal(err)
-		}
-		for pattern, want := range map[string]string{"json/*.jsonl": wantJSON, "csv/*.csv": table} {
-			paths, err := filepath.Glob(filepath.Join(dir, pattern))
-			if err != nil || len(paths) != 1 {
-				t.Fatalf("%s: %v, %v", pattern, paths, err)
-			}
-			if got, err := os.ReadFile(paths[0]); err != nil || string(got) != want {
-				t.Errorf("initial semantics %t: got %q, %v; want %q", initial, got, err, want)
-			}
+		if got, err := os.ReadFile(paths[0]); err != nil || string(got) != want {
+			t.Errorf("got %q, %v; want %q", got, err, want)
 		}
 	}
 }

@@ -34,7 +34,7 @@ type ImportedRow = compute.ImportedRow
 // ImportInto writes initial positions and rows as txid 1, in one synced write. The store must be empty and open for
 // writing; otherwise nothing changes.
 func ImportInto(ctx context.Context, p *Pipeline, db *pebblestate.DB, in Import) (txstate.Entry, error) {
-	pl, err := p.runnable()
+	pl, err := p.Plan()
 	if err != nil {
 		return txstate.Entry{}, err
 	}

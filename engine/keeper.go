@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
@@ -33,13 +32,6 @@ func KeptBy(k Keeper) PipelineOption {
 	}
 }
 
-// PlanKeeper binds a coordination service to a pipeline.
-//
-// Deprecated: its signature has a type that only this module can use. Use [KeptBy].
-func PlanKeeper(pipeline string, k Keeper) *plan.Coordination {
-	return plan.NewCoordination(pipeline, k)
-}
-
 // ExportRecord overwrites the record in ZooKeeper with the position of a stopped pipeline, even if that moves the
 // record backwards. It returns the name of the record and the position. If the pipeline has a lock, ExportRecord
 // acquires it first. It writes nothing while another process holds the lock, because that process would conclude from
@@ -47,7 +39,7 @@ func PlanKeeper(pipeline string, k Keeper) *plan.Coordination {
 func ExportRecord(
 	ctx context.Context, p *Pipeline, db *pebblestate.DB, env emitter.Env,
 ) (name string, at txstate.Point, err error) {
-	pl, err := p.runnable()
+	pl, err := p.Plan()
 	if err != nil {
 		return "", txstate.Point{}, err
 	}

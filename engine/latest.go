@@ -67,7 +67,6 @@ func onStoredRow[K comparable, V any](
 	t Table[K, V], f func(V) bool,
 ) func(*plan.KeyContext, []byte) (bool, bool, error) {
 	rows, _ := value.RowOf[V]()
-	rows = rows.With(t.p.reading())
 	return func(c *plan.KeyContext, row []byte) (holds, rejected bool, _ error) {
 		v, err := rows.Decode(row)
 		if err != nil {
@@ -97,7 +96,6 @@ func latestOf[K comparable, V, T any](s Stream[T], name string, key func(T) K, p
 		p.errorf("state %s: value: %w", name, err)
 		return t
 	}
-	rows = rows.With(p.reading()) // typed readers depend on it even if no operator does
 	x := plan.Table(name, state.Schema{Name: name, Kind: "rows", Key: keys.Columns(), Values: rows.Columns()})
 	x.Deletable = &plan.Deletable{State: name}
 	x.KeyColumns = keys.Columns()

@@ -289,7 +289,7 @@ func TestLatestDefinition(t *testing.T) {
 	}
 	var got []string
 	for _, s := range pl.Definition.States {
-		for _, w := range s.Ways {
+		for _, w := range s.Paths {
 			got = append(got, fmt.Sprint(s.Schema.Name, " ", w.Source, " ", w.Steps))
 		}
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -58,7 +57,7 @@ func listWindows(w window.Windows) func(engine.Stream[string]) {
 
 func scriptedRun(t testing.TB, p *engine.Pipeline, steps []scripted.Step) (*plan.Plan, *scripted.Input) {
 	t.Helper()
-	pl, err := released.Unwrap(p.Plan())
+	pl, err := p.Plan()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -166,11 +165,6 @@ func TestLongListsChangeNoResult(t *testing.T) {
 			if other, otherErr := want.db.Fingerprint(t.Context()); one != other || err != nil || otherErr != nil {
 				t.Errorf("the fingerprints are %x (%v) and %x (%v)", one, err, other, otherErr)
 			}
-			whole.Choices.InitialSemantics = true // no chunks and no sequences
-			// A TTL has been corrected since: see TestAnOutdatedTTLKeepsItsResults.
-			if want := runLists(t, whole, in); slices.Equal(got.rows, want.rows) == (name == "ttl") {
-				t.Errorf("the rows, and those of the initial semantics:\n%v\n%v", got.rows, want.rows)
-			}
 			if testing.Short() {
 				return
 			}
@@ -217,25 +211,6 @@ func TestLongListSurvivesAGapThatIsFilledLater(t *testing.T) {
 	got.matchesWholeRows(t, want)
 	if diff, err := in.OnSlots(t.Context(), pl, got.db, 2, scripted.Circumstances{Pending: 3}); diff != "" || err != nil {
 		t.Errorf("in a cluster: %s %v", diff, err)
-	}
-}
-
-func TestAnOutdatedTTLKeepsItsResults(t *testing.T) {
-	type lists struct{ Rows agg.Collect[string] }
-	rows := func(keepsInitial bool) []string {
-		p := engine.New("test")
-		byKey := engine.GroupBy(timedWords(p, "in", 150*time.Second), initial)
-		engine.Aggregate(byKey, "lists", agg.Fields(func(a *lists, v string) { a.Rows.Add(v) })).TTL(100 * time.Second)
-		pl, in := scriptedRun(t, p, unevenSteps(1, 20))
-		pl, err := pl.Compile(plan.Choices{Outdated: []string{"lists"}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		pl.Choices.InitialSemantics = keepsInitial
-		return runLists(t, pl, in).rows
-	}
-	if got, want := rows(false), rows(true); !slices.Equal(got, want) {
-		t.Errorf("the rows differ from those of the initial semantics:\n%v\n%v", got, want)
 	}
 }
 

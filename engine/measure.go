@@ -23,6 +23,7 @@ type Measure[T any] struct {
 	arguments []unboundEncoder[T]
 	where     []func(T) bool // all must hold
 	kept      reflect.Type   // of the first argument; nil if the schema describes it
+	listed    []reflect.Type // of the arguments, if the result is a list
 	sortedBy  []reflect.Type // see Order.goTypes
 	err       error
 }
@@ -144,6 +145,9 @@ func withArgument[T, V any](m Measure[T], f func(T) V) Measure[T] {
 	mayHaveFields := m.function.Type == "any" || m.function.Type == "bytes" // a Protobuf message is stored as bytes
 	if m.function.Args == 1 && mayHaveFields {
 		m.kept = reflect.TypeFor[V]()
+	}
+	if m.column.Type == "list" {
+		m.listed = append(slices.Clip(m.listed), reflect.TypeFor[V]())
 	}
 	m.arguments = append(m.arguments, encoderOf(f, cell.Encode))
 	return m

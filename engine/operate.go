@@ -1,7 +1,5 @@
 package engine
 
-import "github.com/tridentd/tridentd/internal/runtime/run"
-
 // Pause keeps new batches from beginning, and returns at once. The batches in flight still commit: the pause is
 // complete when Status lists none. The run keeps its lock and answers reads. A restart or the loss of the
 // lock ends the pause.
@@ -12,6 +10,3 @@ func (h *Handle) Paused() bool { return h.run.Paused() }
 
 // Resume ends a pause.
 func (h *Handle) Resume() { h.run.Resume() }
-
-// Supervisor is for tridentd's own packages. Its result is not part of the supported API.
-func (h *Handle) Supervisor() *run.Supervisor { return h.run }

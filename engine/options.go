@@ -9,7 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/envdir"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
@@ -136,7 +136,7 @@ func (o Options) check() error {
 }
 
 func (o Options) withDefaults() Options {
-	o.DataDir = envdir.Data(o.DataDir)
+	o.DataDir = cmdline.DataDir(o.DataDir)
 	if o.Logger == nil {
 		o.Logger = hclog.NewNullLogger()
 	}

@@ -64,10 +64,3 @@ func (p *Pipeline) planOutside(pl *plan.Plan) (errs []error) {
 	slices.SortFunc(pl.ExternalStates, func(a, b *plan.ExternalState) int { return strings.Compare(a.Schema.Name, b.Schema.Name) })
 	return p.errs[before:]
 }
-
-// PlanOutside binds an external store to one state of a pipeline.
-//
-// Deprecated: its signature has a type that only this module can use. Use [WriteThrough].
-func PlanOutside(pipeline string, s state.Schema, to Outside) (*plan.ExternalState, error) {
-	return plan.NewExternalState(pipeline, s, to)
-}

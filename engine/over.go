@@ -217,7 +217,7 @@ func newOverWindow[R, T any](
 		w.arguments += fn.Args
 	}
 	if w.wire, err = value.WireOf[T](); err == nil {
-		w.decodeCells, err = decoderOf[R](columns, measureWriters(p, measures))
+		w.decodeCells, err = decoderOf[R](columns, measureWriters(measures))
 	}
 	return w, err
 }

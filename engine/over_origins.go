@@ -14,13 +14,9 @@ type overOrigins struct {
 	hasPairs bool // see Pipeline.carriesPairs
 }
 
-func (o overOrigins) arePassed(rc *rec) bool {
-	return o.step.Carries && !rc.tc.Legacy.OverDropsOrigins
-}
-
 // appendTo appends the origin of the value that is being sent to the window, if it is to be stored.
 func (o overOrigins) appendTo(dst []byte, rc *rec) []byte {
-	if !o.arePassed(rc) {
+	if !o.step.Carries {
 		return dst
 	}
 	// Across batches, the order of arrival is better than that of a task. But the updater recognizes pairs by their
@@ -33,7 +29,7 @@ func (o overOrigins) appendTo(dst []byte, rc *rec) []byte {
 
 // appendOrderKey appends the order key of the next result, unless no step needs its origin.
 func (o overOrigins) appendOrderKey(dst []byte, rc *rec, key []byte, at int64, origin []byte) []byte {
-	if !o.arePassed(rc) {
+	if !o.step.Carries {
 		return dst
 	}
 	window := rc.tc.Partition.Source

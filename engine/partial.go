@@ -15,17 +15,16 @@ import (
 // is as for [BatchAggregate]. If a downstream step fails on a result, that is a bad record at the offset of the
 // partition's last record.
 func PartitionAggregate[R, T any](s Stream[T], a agg.Aggregation[T]) Stream[R] {
-	a = withReading(s.p, a)
 	out := derive[R](s)
 	out.timed = false
-	s.p.watchAggregation(&out.n.step, a)
+	a = watchedAggregation(s.p, &out.n.step, a)
 	out.n.named(s.p, "partition_aggregate", ": "+aggregateNames(a.Columns()))
 	s.p.report.dependsOnBatches(&out.n.step, perBatch)
 	if err := a.Err(); err != nil {
 		s.p.errorf("PartitionAggregate: %w", err)
 		return out
 	}
-	written := s.p.cellWriters(cellTypes(a))
+	written := cellWriters(cellTypes(a))
 	if _, err := decoderOf[R](a.Columns(), written); err != nil {
 		s.p.errorf("PartitionAggregate: %w", err)
 		return out

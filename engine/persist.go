@@ -145,7 +145,6 @@ func persist[K comparable, V, T any](
 		p.errorf("state %s: value: %w", name, err)
 		return nil
 	}
-	row = row.With(p.reading())
 	index := len(p.persists)
 	step := "persist " + name
 	def := &plan.Persist{
@@ -194,7 +193,7 @@ func persist[K comparable, V, T any](
 		})
 		return func(rc *rec, v T) {
 			size += valueBytes
-			if keys != nil && !rc.tc.Legacy.OrdersByTask {
+			if keys != nil {
 				key := slices.Clone(keys.next(rc))
 				rowKeys = append(rowKeys, key)
 				size += len(key) + valueBytes // sorting copies the value

@@ -12,12 +12,10 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/base/probe"
+	"github.com/tridentd/tridentd/internal/change/plantext"
 	"github.com/tridentd/tridentd/internal/client/ownoutput"
 	"github.com/tridentd/tridentd/internal/format/debezium"
-	"github.com/tridentd/tridentd/internal/format/plantext"
-	"github.com/tridentd/tridentd/internal/op/cdc"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/plan/sinktap"
 )
 
@@ -94,7 +92,7 @@ type Pipeline struct {
 	forTestKit
 	tap sinktap.Tap
 
-	compiled   *released.Plan
+	compiled   *plan.Plan
 	compileErr error // of FromSpec
 
 	replicated []readTable
@@ -236,11 +234,8 @@ func New(name string, opts ...PipelineOption) *Pipeline {
 	return p
 }
 
-// Wrap returns a Pipeline for a plan that was compiled elsewhere.
-//
-// Deprecated: its signature has a type that only this module can use. Build a pipeline with [New], or run a
-// pipeline file with [FromSpec].
-func Wrap(pl *released.Plan) *Pipeline {
+// Wrap returns a Pipeline that runs a compiled plan. For a pipeline file, [FromSpec] does the same in one call.
+func Wrap(pl *Plan) *Pipeline {
 	p := newPipeline(pl.Name)
 	p.compiled = pl
 	return p
@@ -313,17 +308,31 @@ func (p *Pipeline) Validate() error {
 	return err
 }
 
-// Plan is like [Pipeline.Validate], and also returns the compiled plan, which is for this module's own use. Other
-// programs may read these members of it:
+// Plan is a compiled pipeline, which [Wrap] can run. Only the members listed here are supported.
 //
 //	Name  string    the pipeline's name
 //	Lines []string  a description for people, which the command validate prints
 //	Text  string    a canonical description of everything that determines the results
 //	Sum() uint64    the hash of Text, which the ledger records unless a stored type has been edited
-func (p *Pipeline) Plan() (*released.Plan, error) {
-	if p.compiled != nil || p.compileErr != nil {
-		return p.compiled, p.compileErr
+type Plan = plan.Plan
+
+// Plan is like [Pipeline.Validate], and also returns the compiled plan. Each call returns a shallow copy.
+func (p *Pipeline) Plan() (*Plan, error) {
+	if p.compileErr != nil {
+		return nil, p.compileErr
 	}
+	if p.compiled == nil {
+		pl, err := p.compilePlan()
+		if err != nil {
+			return nil, err
+		}
+		p.compiled = pl
+	}
+	return new(*p.compiled), nil // a run sets fields of its plan, such as Caller
+}
+
+// compilePlan checks the pipeline's definition and builds its plan.
+func (p *Pipeline) compilePlan() (*plan.Plan, error) {
 	errs := p.errs
 	if len(p.sources) == 0 {
 		errs = append(errs, batch.NewError(batch.Permanent, batch.CodeConfiguration, "", errors.New("the pipeline has no source"), "begin with engine.From"))
@@ -362,12 +371,6 @@ func (p *Pipeline) Plan() (*released.Plan, error) {
 		at[s] = i
 		s.plan.OnBad = p.onBad
 		pl.Sources = append(pl.Sources, s.plan)
-		if s.format.RegistryIDs {
-			pl.Correct(plan.SchemaResolution)
-		}
-		if s.format.Debezium {
-			pl.Correct(cdc.Correction)
-		}
 	}
 	p.noteStored()
 	p.tags.apply(pl)
@@ -415,15 +418,9 @@ func (p *Pipeline) Plan() (*released.Plan, error) {
 	}
 	p.planTransactions(pl)
 	p.watchColumns(pl)
-	cdc.CorrectZones(pl)
 	pl.SetStepPolicies(p.stepPolicies())
 	pl.SetRejectedRetention(p.rejectedRetention)
 	pl.RowFiller = rowFiller{p, pl}
 	pl.Compiler = p.compiler(pl)
-	fresh, err := pl.Compiler(plan.Choices{})
-	if err != nil {
-		return nil, err
-	}
-	p.compiled = released.Of(fresh)
-	return p.compiled, nil
+	return pl.Compiler(plan.Choices{})
 }

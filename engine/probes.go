@@ -3,6 +3,7 @@ package engine
 import (
 	"time"
 
+	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/internal/base/aggport"
 	"github.com/tridentd/tridentd/internal/base/probe"
 )
@@ -19,11 +20,17 @@ func (p *Pipeline) watchLookup(step *string, f *probe.Function) {
 	p.watch(step, f)
 }
 
-// watchAggregation takes a result of withReading, which no other pipeline shares.
-func (p *Pipeline) watchAggregation(step *string, aggregation any) {
-	for _, f := range aggport.Functions(aggregation) {
+// watchedAggregation is watch for the functions of an aggregation. The step must use the result in its place.
+func watchedAggregation[T any](p *Pipeline, step *string, a agg.Aggregation[T]) agg.Aggregation[T] {
+	probed, ok := a.(aggport.Probed)
+	if !ok { // the user has implemented it
+		return a
+	}
+	own, functions := probed.Probes()
+	for _, f := range functions {
 		p.watch(step, f)
 	}
+	return own.(agg.Aggregation[T])
 }
 
 func (p *Pipeline) watchAs(role string, step *string, f *probe.Function) {

@@ -35,7 +35,7 @@ type QueryStream[A, R any] struct {
 // [PartitionPersist]. Call the query with [QueryStream.Ask], with the command query --call, or over HTTP.
 func Query[A, R any](p *Pipeline, name string, f func(args Stream[A]) Stream[R]) *QueryStream[A, R] {
 	q := &QueryStream[A, R]{name: name, gate: sync.OnceValues(func() (*query.ReadGate, error) {
-		pl, err := p.runnable()
+		pl, err := p.Plan()
 		if err != nil {
 			return nil, err
 		}

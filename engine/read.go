@@ -15,7 +15,6 @@ import (
 	"github.com/tridentd/tridentd/internal/op/view"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/query"
-	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 )
@@ -92,7 +91,7 @@ type windowedKey interface {
 // a [Reader]. K is the type of the group's key, within [Windowed] or [Spanned] if the state has windows. V is as for
 // [NewReader]. Before the first commit the map is empty.
 func ReadState[K comparable, V any](ctx context.Context, h *Handle, name string) (map[K]V, batch.Txid, error) {
-	answers, snap, err := run.Read(h.run)
+	answers, snap, err := h.run.Read()
 	if err != nil {
 		return nil, 0, err
 	}
@@ -127,7 +126,7 @@ func readAll[K comparable, V any](
 	if err != nil {
 		return nil, err
 	}
-	decodeValue, err := valueDecoder[V](schema, answers.GoTypes(name), answers.Reading())
+	decodeValue, err := valueDecoder[V](schema, answers.GoTypes(name))
 	if err != nil {
 		return nil, readError(name, err)
 	}
@@ -204,10 +203,8 @@ func keyDecoder[K comparable](schema state.Schema) (func([]byte) (K, error), err
 	return func(key []byte) (K, error) { return codec.Decode(view.ShownKey(schema, key)) }, nil
 }
 
-func valueDecoder[V any](
-	schema state.Schema, stored plan.StoredTypes, r *value.Reading,
-) (func([]byte, *V) error, error) {
-	written := writersIn(stored, schema.Values, r)
+func valueDecoder[V any](schema state.Schema, stored plan.StoredTypes) (func([]byte, *V) error, error) {
+	written := writersIn(stored, schema.Values)
 	if schema.Kind == "aggregate" {
 		return decoderOf[V](schema.Values, written)
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/runtime/query"
-	"github.com/tridentd/tridentd/internal/runtime/run"
 )
 
 // ReadRanking returns the current rows of a [TopN] or a [TopRanks], and the txid that they are from. T is the type of the
@@ -62,7 +61,7 @@ func ReadMap[K comparable, V any](
 
 // readResults calls read with the results of an operator as of the last commit, and returns their txid.
 func (h *Handle) readResults(name string, rows reflect.Type, read func(*query.Table) error) (batch.Txid, error) {
-	answers, snap, err := run.Read(h.run)
+	answers, snap, err := h.run.Read()
 	if err != nil {
 		return 0, h.spell(err)
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/runtime/query"
-	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 )
@@ -49,9 +48,9 @@ func NewReader[K comparable, V any](h *Handle, name string) (*Reader[K, V], erro
 	if schema.Kind == "opaque" { // its keys need not have rows of their own
 		return nil, readError(name, errors.New("it holds an operator's private rows; read a state that holds the results"))
 	}
-	stored := run.PlanOf(h.run).Types().States[name]
-	d, err := newRowDecoder[K, V](schema, stored, run.PlanOf(h.run).Reading)
-	if err != nil && run.PlanOf(h.run).InSQL {
+	stored := h.run.Plan().Types().States[name]
+	d, err := newRowDecoder[K, V](schema, stored)
+	if err != nil && h.run.Plan().InSQL {
 		return nil, viewError(name, err, "use engine.ReadView or engine.FollowView, which match columns by name")
 	}
 	if err == nil {
@@ -202,7 +201,7 @@ func (r *Reader[K, V]) withSnapshot(ctx context.Context, f func(*pebblestate.Sna
 		}
 		defer snap.Close() //nolint:errcheck // it only reads
 	}
-	answers, err := run.ReadGateOf(r.h.run).At(snap)
+	answers, err := r.h.run.ReadGate().At(snap)
 	if err != nil {
 		return err
 	}

@@ -58,7 +58,7 @@ var errLoopEnded = errors.New("the loop has ended")
 
 // resultTable returns the results of the named operator in a snapshot, as values of the type rows.
 func (p *Pipeline) resultTable(snap *pebblestate.Snapshot, name string, rows reflect.Type) (*query.Table, error) {
-	pl, err := p.runnable()
+	pl, err := p.Plan()
 	if err != nil {
 		return nil, err
 	}

@@ -11,8 +11,9 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/change/plantext"
 	"github.com/tridentd/tridentd/internal/client/receiver"
-	"github.com/tridentd/tridentd/internal/format/plantext"
+	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/op/replica"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -81,27 +82,20 @@ type replicatedSource interface {
 	Declaration(source string) receiver.Table
 }
 
-// postgresWriter is a target or an external store that may write to a PostgreSQL table.
-type postgresWriter interface {
-	PostgresTable() (url, table string)
-}
-
 // readTable is a call of Replicate.
 type readTable struct {
 	name string
 	from replicatedSource
 }
 
-// writtenTable is the table of a postgresWriter.
+// writtenTable is the PostgreSQL table of a target or an external store.
 type writtenTable struct{ subject, url, table string }
 
 // noteWriter records the PostgreSQL table that a target writes to, if there is one. defaultTable is used if the target
 // does not name its table.
 func (p *Pipeline) noteWriter(subject string, target any, defaultTable string) {
-	if w, ok := target.(postgresWriter); ok {
-		if url, table := w.PostgresTable(); url != "" {
-			p.written = append(p.written, writtenTable{subject, url, cmp.Or(table, defaultTable)})
-		}
+	if url, table, _ := sinkport.SQLTableOf(target); url != "" {
+		p.written = append(p.written, writtenTable{subject, url, cmp.Or(table, defaultTable)})
 	}
 }
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -83,7 +83,7 @@ func (r *report) aggregate(name string, from *trail, w *plan.Windows, columns []
 			add(c.Type == "float", "the rounding of floats in "+c.Name+" can depend on the order of the additions")
 		}
 	}
-	add(agg.HasCombine(columns), "if its combine function fails, which value is rejected can depend on batch boundaries")
+	add(aggcell.HasCombine(columns), "if its combine function fails, which value is rejected can depend on batch boundaries")
 	r.countsUpdates(name, from)
 }
 

@@ -20,7 +20,7 @@ type Move = reset.Move
 // or rereads records. It writes the positions and a ledger entry in one synced write, and returns the entry.
 // admin.ResetOffsets is easier to use: it opens the store and finds the offsets.
 func Reset(ctx context.Context, p *Pipeline, db *pebblestate.DB, moves []Move) (txstate.Entry, error) {
-	pl, err := p.runnable()
+	pl, err := p.Plan()
 	if err != nil {
 		return txstate.Entry{}, err
 	}
@@ -32,7 +32,7 @@ func Reset(ctx context.Context, p *Pipeline, db *pebblestate.DB, moves []Move) (
 // recorded them. Abandon fails if a sink holds one of them. An at-least-once sink may receive their records twice.
 // admin.Abandon also opens the store.
 func Abandon(ctx context.Context, p *Pipeline, db *pebblestate.DB) error {
-	pl, err := p.runnable()
+	pl, err := p.Plan()
 	if err != nil {
 		return err
 	}

@@ -7,21 +7,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/connect/debezium"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
-	"github.com/tridentd/tridentd/internal/op/cdc"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/pebblestate"
-	"github.com/tridentd/tridentd/txstate"
 	"github.com/tridentd/tridentd/window"
 )
 
@@ -41,8 +35,8 @@ func mustSucceed(t *testing.T, err error) {
 	}
 }
 
-// runBatch runs one batch of the source "in" under a semantics version, and returns the store.
-func runBatch(t *testing.T, pl *plan.Plan, version txstate.Semantics, values ...string) *pebblestate.DB {
+// runBatch runs one batch of the source "in", and returns the store.
+func runBatch(t *testing.T, pl *plan.Plan, values ...string) *pebblestate.DB {
 	t.Helper()
 	var records []batch.Record
 	for _, v := range values {
@@ -50,9 +44,6 @@ func runBatch(t *testing.T, pl *plan.Plan, version txstate.Semantics, values ...
 	}
 	script, err := scripted.NewScript(pl, "test", nil, []scripted.Step{{Records: map[batch.Partition][]batch.Record{{Source: "in", Topic: "in"}: records}}, {}})
 	mustSucceed(t, err)
-	for i := range script.Input().Batches {
-		script.Input().Batches[i].Semantics = version
-	}
 	db, err := scripted.OpenMemory(t.Context(), pl)
 	mustSucceed(t, err)
 	t.Cleanup(func() { mustSucceed(t, db.Close()) })
@@ -101,9 +92,9 @@ func TestChangesBeyondARetentionAreLate(t *testing.T) {
 }
 
 func TestRowsAndTheirCopiesEndWithARetention(t *testing.T) {
-	pl, err := released.Unwrap(ageing(time.Minute).Plan())
+	pl, err := ageing(time.Minute).Plan()
 	mustSucceed(t, err)
-	snap := snapshotOf(t, runBatch(t, pl, txstate.CurrentSemantics, "a@10", "b@90", "z@100"))
+	snap := snapshotOf(t, runBatch(t, pl, "a@10", "b@90", "z@100"))
 	for name, want := range map[string]int{"over": 2, "lookup": 2, "join_rows.inputs": 2, "over_rows.inputs": 2, "lookup_rows.inputs": 1} {
 		got := 0
 		for _, err := range snap.Scan(t.Context(), name, nil, nil) {
@@ -120,9 +111,9 @@ func TestUpdatingOperatorsAreReadByNameOrSayWhyNot(t *testing.T) {
 	p := ageing(time.Minute)
 	in := timedWords(p, "other", 0)
 	engine.Changes(engine.DedupLast(in, "last", initial), "changes")
-	pl, err := released.Unwrap(p.Plan())
+	pl, err := p.Plan()
 	mustSucceed(t, err)
-	snap := snapshotOf(t, runBatch(t, pl, txstate.CurrentSemantics, "a@10"))
+	snap := snapshotOf(t, runBatch(t, pl, "a@10"))
 	for name, want := range map[string]string{"last": "stores only keys", "join": "retention", "over": "retention", "lookup": "is not stored"} {
 		var failed error
 		for _, failed = range engine.ReadRows[string](t.Context(), p, snap, name) {
@@ -135,10 +126,10 @@ func TestUpdatingOperatorsAreReadByNameOrSayWhyNot(t *testing.T) {
 
 	p = engine.New("test")
 	engine.DedupRows(engine.GroupRows(engine.Inserts(words(p, "in")), initial), "spaced", engine.Ascending(timeOfWord), 10*time.Second)
-	pl, err = released.Unwrap(p.Plan())
+	pl, err = p.Plan()
 	mustSucceed(t, err)
 	var got []string
-	for word, err := range engine.ReadRows[string](t.Context(), p, snapshotOf(t, runBatch(t, pl, txstate.CurrentSemantics, "a@15", "a@9", "a@19", "b@1")), "spaced") {
+	for word, err := range engine.ReadRows[string](t.Context(), p, snapshotOf(t, runBatch(t, pl, "a@15", "a@9", "a@19", "b@1")), "spaced") {
 		mustSucceed(t, err)
 		got = append(got, word)
 	}
@@ -178,63 +169,15 @@ func TestMistakesInTheTimesOfChangingRowsAreNamed(t *testing.T) {
 	}
 }
 
-// A store that an earlier release has written keeps the old meaning of its TTLs, and its runs warn of that.
-func TestOutdatedTTLsKeepTheirMeaning(t *testing.T) {
-	p := engine.New("test")
-	in := timedWords(p, "in", 0)
-	engine.Aggregate(engine.GroupBy(in, initial), "n", agg.Count[string]("n")).TTL(10 * time.Second)
-	current, err := released.Unwrap(p.Plan())
-	mustSucceed(t, err)
-	old, err := current.Compile(plan.Choices{Outdated: []string{"n"}})
-	mustSucceed(t, err)
-	for ran, want := range map[*plan.Plan]int64{old: 2, current: 1} {
-		db := runBatch(t, ran, txstate.CurrentSemantics, "a@0", "a@100")
-		var log strings.Builder
-		got, err := definition.PlanOn(t.Context(), db, current, hclog.New(&hclog.LoggerOptions{Output: &log}))
-		mustSucceed(t, err)
-		rows, err := engine.ReadSnapshot[string, int64](t.Context(), snapshotOf(t, db), "n")
-		mustSucceed(t, err)
-		warns := strings.Contains(log.String(), "event-ttl") && strings.Contains(log.String(), "--rebuild n")
-		if got.Sum() != ran.Sum() || warns != (ran == old) || rows["a"] != want {
-			t.Errorf("old %t: the rows are %v, and the log is %q", ran == old, rows, &log)
-		}
-	}
-}
-
-func TestAnOutdatedTTLAndAnIgnoredZoneCombine(t *testing.T) {
-	type row struct {
-		ID  int64
-		Day time.Time `trident_zone:"Europe/Paris"`
-	}
-	p := engine.New("test")
-	events := engine.From(p, "events", nowhere{}, debezium.JSON[row]().Dates("day"))
-	engine.Capture(events, "table", func(r row) int64 { return r.ID }, "id")
-	engine.Aggregate(engine.GroupBy(timedWords(p, "in", 0), initial), "n", agg.Count[string]("n")).TTL(time.Second)
-	current, err := released.Unwrap(p.Plan())
-	mustSucceed(t, err)
-	old, err := current.Compile(plan.Choices{Outdated: []string{"n", plan.OutdatedSource("events")}})
-	mustSucceed(t, err)
-	for pl, want := range map[*plan.Plan]bool{current: true, old: false} {
-		zoned := slices.ContainsFunc(pl.Definition.Sources, func(s plan.Part) bool {
-			return s.Setting(cdc.ZoneSetting.Name) != ""
-		})
-		if corrected := strings.Contains(pl.Text, "corrected event-ttl"); zoned != want || corrected != want {
-			t.Errorf("the zone applies: %t, the TTL is corrected: %t, want %t for both", zoned, corrected, want)
-		}
-	}
-}
-
-// Only an operator that goes by the times of a table's rows keeps a snapshot from advancing the watermark, and only in
-// batches of this release.
+// Only an operator that goes by the times of a table's rows keeps a snapshot from advancing the watermark.
 func TestASnapshotAdvancesTheWatermarkOfOtherWindows(t *testing.T) {
 	type row struct{ ID, At int64 }
 	const event = `{"op":"r","source":{"connector":"postgresql","lsn":1},"after":{"id":%d,"at":%[1]d}}`
 	timeOf := func(r row) time.Time { return time.Unix(r.At, 0) }
 	for _, c := range []struct {
 		rowWindows bool
-		version    txstate.Semantics
 		closed     int
-	}{{false, txstate.Semantics3, 1}, {true, txstate.SemanticsStableDigests, 1}, {true, txstate.Semantics3, 0}} {
+	}{{false, 1}, {true, 0}} {
 		p, minutes := engine.New("test"), window.Tumbling(time.Minute)
 		events := engine.From(p, "in", nowhere{}, debezium.JSON[row]()).
 			EventTime(func(e codec.ChangeEvent[row]) time.Time { return timeOf(e.After.Row) }, 0)
@@ -245,9 +188,9 @@ func TestASnapshotAdvancesTheWatermarkOfOtherWindows(t *testing.T) {
 		groups := engine.GroupByWindow(events, minutes, func(codec.ChangeEvent[row]) string { return "all" }, "key")
 		closed := engine.Closed[int64](engine.Aggregate(groups, "events", agg.Count[codec.ChangeEvent[row]]("n")))
 		count(engine.Map(closed, func(r engine.Result[string, int64]) string { return r.Key }), "closed")
-		pl, err := released.Unwrap(p.Plan())
+		pl, err := p.Plan()
 		mustSucceed(t, err)
-		snap, got := snapshotOf(t, runBatch(t, pl, c.version, fmt.Sprintf(event, 1), fmt.Sprintf(event, 100))), 0
+		snap, got := snapshotOf(t, runBatch(t, pl, fmt.Sprintf(event, 1), fmt.Sprintf(event, 100))), 0
 		for _, err := range snap.Scan(t.Context(), "closed", nil, nil) {
 			mustSucceed(t, err)
 			got++
@@ -282,7 +225,7 @@ func TestLookupsAsOfATimeWaitForASnapshot(t *testing.T) {
 
 // In a cluster or a large batch, an exchange waits only for its plan.Upstream.
 func TestLookupOfRowsWaitsForItsTable(t *testing.T) {
-	pl, err := released.Unwrap(ageing(time.Minute).Plan())
+	pl, err := ageing(time.Minute).Plan()
 	mustSucceed(t, err)
 	lookup := slices.IndexFunc(pl.Exchanges, func(e *plan.Exchange) bool { return e.Name == "lookup" })
 	if upstream := pl.Exchanges[lookup].Upstream; upstream != nil {

@@ -78,8 +78,8 @@ func newSinkOrder[T any](from *flow, target Target[T]) *sinkOrder {
 }
 
 // sorts reports whether a record with the given key goes through the exchange.
-func (o *sinkOrder) sorts(rc *rec, key []byte) bool {
-	if !o.Sorts || rc.tc.Legacy.OrdersByTask {
+func (o *sinkOrder) sorts(key []byte) bool {
+	if !o.Sorts {
 		return false
 	}
 	return key != nil || !o.byRecord || !o.FollowsShuffle()

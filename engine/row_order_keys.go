@@ -90,12 +90,8 @@ func (rc *rec) appendOrigin(dst []byte) []byte {
 
 // beginSend prepares rc.order for sending the current value to the step's exchange.
 func (k *orderKeys) beginSend(rc *rec, exchange int) {
-	carries := k.to.Carries
-	if rc.tc.Legacy.OverDropsOrigins {
-		carries = k.to.CarriesWithoutOver
-	}
 	// Even an unused key would change a replay, because the origins that other steps store count the keys before them.
-	if rc.tc.Legacy.OrdersByTask || !k.to.Sorts && !carries {
+	if !k.to.TakesKeys() {
 		return
 	}
 	o := &rc.order
@@ -105,7 +101,7 @@ func (k *orderKeys) beginSend(rc *rec, exchange int) {
 	if k.to.Sorts {
 		o.sortKey = key
 	}
-	if !carries {
+	if !k.to.Carries {
 		return
 	}
 	o.carried = key

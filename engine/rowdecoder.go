@@ -27,9 +27,7 @@ type rowDecoder[K comparable, V any] struct {
 	value         func([]byte, *V) error
 }
 
-func newRowDecoder[K comparable, V any](
-	schema state.Schema, stored plan.StoredTypes, r *value.Reading,
-) (_ *rowDecoder[K, V], err error) {
+func newRowDecoder[K comparable, V any](schema state.Schema, stored plan.StoredTypes) (_ *rowDecoder[K, V], err error) {
 	d := &rowDecoder[K, V]{schema: schema}
 	if d.key, err = value.KeyOf[K](); err != nil {
 		return nil, err
@@ -48,7 +46,7 @@ func newRowDecoder[K comparable, V any](
 			return nil, err
 		}
 	}
-	d.value, err = valueDecoder[V](schema, stored, r)
+	d.value, err = valueDecoder[V](schema, stored)
 	return d, err
 }
 

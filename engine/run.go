@@ -9,8 +9,8 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/unexported"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/query"
@@ -36,17 +36,22 @@ func Run(ctx context.Context, p *Pipeline, o Options) error {
 
 // Handle controls and inspects a running pipeline. Its methods are safe for concurrent use.
 type Handle struct {
+	forOperations
+
 	run         *run.Supervisor
 	memoryLimit int64
 	schemas     []state.Schema
 	sql         func() query.SQL // runs the queries of plain views, which share one set of limits
 }
 
+// forOperations holds the supervisor of a Handle, for run.Of.
+type forOperations = unexported.Field
+
 // Start opens the store and runs the pipeline in the background. It returns errors in the pipeline's definition, errors
 // of opening the store, and batch.CodePlanChanged if the pipeline has changed in a way that needs a migration. If
 // the store is opened late ([Handle.OpensLate]), [Handle.Wait] returns the last two kinds, as it does all other errors.
 func Start(ctx context.Context, p *Pipeline, o Options) (*Handle, error) {
-	pl, err := p.runnable()
+	pl, err := p.Plan()
 	if err != nil {
 		return nil, err
 	}
@@ -88,19 +93,16 @@ func Start(ctx context.Context, p *Pipeline, o Options) (*Handle, error) {
 }
 
 func newHandle(s *run.Supervisor, pl *plan.Plan, memoryLimit int64) *Handle {
-	h := &Handle{run: s, memoryLimit: memoryLimit, schemas: compute.SchemasOf(pl)}
+	h := &Handle{forOperations: unexported.New(s), run: s, memoryLimit: memoryLimit, schemas: compute.SchemasOf(pl)}
 	h.sql = sync.OnceValue(func() query.SQL {
-		answers := run.ReadGateOf(h.run).Own()
+		answers := h.run.ReadGate().Own()
 		return query.NewSQL(answers, query.SQLOptions{Dir: h.Dir(), Memory: query.NewBudget(memoryLimit)})
 	})
 	return h
 }
 
-// runnable returns the plan that the runtime executes. It reflects the caller's changes to the result of Plan.
-func (p *Pipeline) runnable() (*plan.Plan, error) { return released.Unwrap(p.Plan()) }
-
 // spell words an error in the language (SQL, YAML or Go) and with the names of the running version of the pipeline.
-func (h *Handle) spell(err error) error { return run.PlanOf(h.run).Speller().Error(err) }
+func (h *Handle) spell(err error) error { return h.run.Plan().Speller().Error(err) }
 
 // Wait blocks until the run has ended. It returns nil after a drain, and otherwise the error that ended the run.
 func (h *Handle) Wait() error { return h.spell(h.run.Wait()) }
@@ -118,9 +120,9 @@ func (h *Handle) WaitFor(ctx context.Context, txid batch.Txid) error {
 // pipeline. It fails if a source cannot be queried, and on a standby that has no journal or whose leader has another
 // version. A worker of a cluster keeps asking its master until ctx ends.
 func (h *Handle) WaitCaughtUp(ctx context.Context) error {
-	err := run.CatchUpAsOwn(ctx, h.run)
+	err := h.run.CatchUpAsOwn(ctx)
 	if err == nil {
-		err = run.AwaitResyncs(ctx, h.run)
+		err = h.run.AwaitResyncs(ctx)
 	}
 	if failure := h.Status().Failure; err != nil && failure != nil && batch.KindOf(failure) == batch.Permanent {
 		return failure // this failure is the reason why the sources are no longer read

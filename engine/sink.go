@@ -60,20 +60,11 @@ func sendTo[T, R any](s Stream[T], name string, target Target[R], encodeValue fu
 	p.defineFlow(s.trail, "sink "+name, target.Describe()+" from "+describePaths(s.trail, s))
 	p.describe("sink %s: %s, from %s", name, def.plan.Describe, describePaths(s.trail, s))
 	step := "sink " + name
-	encodeInitial := encodeValue
 	p.watchAs("encoder", &step, probe.Func2(&encodeValue))
-	if t, ok := target.(initialEncoder[T]); ok {
-		encodeInitial = t.InitialEncoder()
-	}
 	attach(s, func(b *builder) push[T] {
 		var buf *sink.Buffer
 		var tapped *sinktap.Task // nil except in a test
-		var encodeBatch func(T, *sink.Record) error
 		b.begin = append(b.begin, func(rc *rec) {
-			encodeBatch = encodeValue
-			if rc.tc.Legacy.EncodesHiddenFields {
-				encodeBatch = encodeInitial
-			}
 			buf = &sink.Buffer{} // the previous batch's buffer may not have been delivered yet
 			rc.tc.Sinks[def.index] = buf
 			task := sinktap.TaskID{Stage: rc.tc.Stage, Shard: rc.tc.Shard, Partition: rc.tc.Partition}
@@ -83,7 +74,7 @@ func sendTo[T, R any](s Stream[T], name string, target Target[R], encodeValue fu
 		sorter := sinkorder.Sender{Exchange: def.order.exchange}
 		var r sink.Record
 		var v T
-		encode := func() error { return encodeBatch(v, &r) }
+		encode := func() error { return encodeValue(v, &r) }
 		return func(rc *rec, in T) {
 			v, r = in, sink.Record{Timestamp: sink.NoTimestamp, Headers: r.Headers[:0]}
 			if rc.time != txstate.NoTime {
@@ -99,7 +90,7 @@ func sendTo[T, R any](s Stream[T], name string, target Target[R], encodeValue fu
 			if rc.from != nil {
 				r.Offset = rc.from.offset
 			}
-			if def.order.sorts(rc, r.Key) {
+			if def.order.sorts(r.Key) {
 				asRejected := func() plan.Rejected { return rc.withValue(plan.Rejected{Kind: plan.RejectBad, Step: step}) }
 				if err := sorter.Send(rc.tc, keys.next(rc), &r, asRejected); err != nil {
 					rc.fail(tooLarge(step, err))
@@ -119,12 +110,6 @@ func sendTo[T, R any](s Stream[T], name string, target Target[R], encodeValue fu
 		}
 	})
 	return def
-}
-
-// initialEncoder is a target whose records were different under txstate.SemanticsInitial. A batch recorded then
-// must produce the same records again, because the target may already hold them.
-type initialEncoder[T any] interface {
-	InitialEncoder() func(T, *sink.Record) error
 }
 
 // transactor is a target whose servers hold transactions for its sinks.

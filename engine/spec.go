@@ -1,11 +1,11 @@
 package engine
 
-import "github.com/tridentd/tridentd/internal/plan/released"
+import "github.com/tridentd/tridentd/internal/plan"
 
 // specPipeline is a *spec.Pipeline. Importing that package would link SQL and every connector into all programs.
 type specPipeline interface {
 	Name() string
-	Plan() (*released.Plan, error)
+	Plan() (*plan.Plan, error)
 }
 
 // FromSpec returns the pipeline of a file in SQL or YAML, given the result of spec.Load or spec.Parse. Pass it to

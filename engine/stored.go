@@ -9,7 +9,6 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/tridentd/tridentd/internal/base/shape"
-	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/gotype"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -26,16 +25,14 @@ type goTypes struct {
 	sent        []*shape.Shape          // what tasks send to each other
 	conversions []Conversion
 	marshaled   []reflect.Type // see plan.GoTypes
-	corrected   bool           // the correction roundTrips applies
-	settles     bool           // the correction accumulatorDefaults applies
-	reading     value.Reading
 }
 
 // storedState lists the Go types in a state and its companions.
 type storedState struct {
 	name   *string // Stream.Name may still change it
 	types  []*storedType
-	folded reflect.Type // the input of a Fold, which is encoded even if it is not stored
+	folded reflect.Type   // the input of a Fold, which is encoded even if it is not stored
+	listed []reflect.Type // the types in the results of aggregates that return lists
 	// rewrite returns the functions that rewrite the rows. It is nil if no type can be rewritten.
 	rewrite func(reshaping) rewriters
 	// finish, unless it is nil, completes the types once all operators have been declared.

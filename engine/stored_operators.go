@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/aggport"
 	"github.com/tridentd/tridentd/internal/base/shape"
@@ -84,7 +85,6 @@ func cellTypes[T any](a agg.Aggregation[T]) aggport.Types {
 
 // sendsCells registers the types in the deltas of an aggregate that has no state.
 func (p *Pipeline) sendsCells(cells aggport.Types) {
-	p.types.noteAccumulator(cells.Result)
 	for _, v := range append(cells.Values, aggport.Value{Type: cells.Result}) {
 		if v.Type != nil {
 			p.sends(v.Type)
@@ -97,12 +97,11 @@ func (p *Pipeline) storesCells(e *plan.Exchange, key reflect.Type, cells aggport
 	rows := e.Rows()
 	s := p.stores(&rows.Schema.Name, key)
 	s.folded = cells.Input
-	p.types.noteAccumulator(cells.Result)
 	switch {
 	case cells.Result != nil:
 		s.add(storedValue, cells.Result, gotype.Row, rows.Schema.Values)
 	case len(cells.Values) == len(rows.Schema.Values):
-		s.addAggregates(rows.Schema.Values, agg.Kinds(rows.Zero()), cells.Values)
+		s.addAggregates(rows.Schema.Values, aggcell.Kinds(rows.Zero()), cells.Values)
 	}
 	s.finish = func() {
 		if cells.Input != nil && keepsDeltas(e) {
@@ -135,6 +134,7 @@ func (s *storedState) addAggregates(columns []state.Column, kinds []byte, argume
 	for i, c := range columns {
 		cell := shape.Shape{Kind: shape.Opaque, Format: fmt.Sprintf("%s(%s)", c.Agg, c.Type), Size: int(kinds[i])}
 		all.Fields = append(all.Fields, shape.Field{Name: c.Name, Shape: cell})
+		s.listed = append(s.listed, arguments[i].Listed...)
 		if arguments[i].Type == nil {
 			continue
 		}
@@ -151,7 +151,7 @@ const countedByEncoding = "distinct values are recognized by their encodings"
 // cells rewrites the states of Aggregate.
 func (r reshaping) cells(e *plan.Exchange, cells aggport.Types) rewriters {
 	schema := e.Rows().Schema
-	edit := aggport.Edit{Result: r.values(storedValue), Input: r.values(storedInput)}
+	edit := aggcell.Edit{Result: r.values(storedValue), Input: r.values(storedInput)}
 	if cells.Result == nil {
 		edit.Origins = r.origins(storedAggregates)
 		edit.Dropped = r.dropped(storedAggregates)
@@ -223,6 +223,7 @@ func (s *storedOperator) sortedBy(of string, types []reflect.Type) *storedOperat
 // storeMeasures registers the arguments of an operator's measures.
 func storeMeasures[T any](s *storedOperator, measures []Measure[T]) {
 	for _, m := range measures {
+		s.listed = append(s.listed, m.listed...)
 		if m.kept == nil {
 			continue
 		}

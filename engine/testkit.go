@@ -30,7 +30,7 @@ func (k testKit) Tap() *sinktap.Tap { return &k.p.tap }
 
 // Inspect returns a handle that reads db, as run.Inspect describes. dir is for the temporary files of queries.
 func (k testKit) Inspect(ctx context.Context, db *pebblestate.DB, dir string) (*Handle, error) {
-	pl, err := k.p.runnable()
+	pl, err := k.p.Plan()
 	if err != nil {
 		return nil, err
 	}

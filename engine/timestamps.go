@@ -10,24 +10,25 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// TimeOption is a setting of a source's event time: [IdleAfter], [AdvanceWhenIdle] or [FutureBound]. Its parameter is
-// for this module's own use.
-type TimeOption func(*plan.EventTime)
+// TimeOption is a setting of a source's event time: [IdleAfter], [AdvanceWhenIdle] or [FutureBound].
+type TimeOption func(*timeSettings)
+
+type timeSettings plan.EventTime
 
 // IdleAfter sets how long, in batch time, a partition without data holds the watermark back. The default is a minute.
 // Except in a bounded run, the count begins again after a start and after a time in which the partition cannot be read.
-func IdleAfter(d time.Duration) TimeOption { return func(e *plan.EventTime) { e.Idle = d } }
+func IdleAfter(d time.Duration) TimeOption { return func(e *timeSettings) { e.Idle = d } }
 
 // AdvanceWhenIdle lets windows close and timers fire after all input has stopped. While all partitions of the source are
 // idle (see [IdleAfter]), its watermark rises as batch time does, up to the batch timestamp minus the lateness. An
 // operator with several sources needs the option on each. It has no effect in a bounded run.
 //
 // Do not use it if a producer can pause and then send old records, because those would be late.
-func AdvanceWhenIdle() TimeOption { return func(e *plan.EventTime) { e.Advances = true } }
+func AdvanceWhenIdle() TimeOption { return func(e *timeSettings) { e.Advances = true } }
 
 // FutureBound sets how far an event time may be ahead of the batch timestamp. Values further ahead are rejected and go
 // to the state _rejected. The default is an hour.
-func FutureBound(d time.Duration) TimeOption { return func(e *plan.EventTime) { e.Future = d } }
+func FutureBound(d time.Duration) TimeOption { return func(e *timeSettings) { e.Future = d } }
 
 // EventTime assigns each value of a source an event time, which determines its windows. The watermark is the largest
 // event time seen, minus lateness. A window closes once the watermark has passed its end. Values that arrive later are
@@ -56,7 +57,7 @@ func (s Stream[T]) EventTime(f func(T) time.Time, lateness time.Duration, opts .
 				return
 			}
 			var op codec.ChangeOp
-			if opOf != nil && !rc.tc.Legacy.BasicChangeEvents {
+			if opOf != nil {
 				op = opOf(v)
 			}
 			if stamps.stamp(rc, t, op) {
@@ -81,7 +82,7 @@ func declareEventTime(s *flow, lateness time.Duration, opts []TimeOption) bool {
 	}
 	et := &plan.EventTime{Lateness: lateness}
 	for _, o := range opts {
-		o(et)
+		o((*timeSettings)(et))
 	}
 	if et.Idle < 0 || et.Future < 0 {
 		s.p.errorf("source %s: EventTime: negative bound", s.root.plan.ID)

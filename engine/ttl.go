@@ -6,7 +6,6 @@ import (
 
 	"github.com/tridentd/tridentd/internal/op/ttl"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 // TTL deletes a row once the watermark that the previous batch left is ttl past the row's latest event time. The stream
@@ -119,25 +118,15 @@ func timedDeltas(e *plan.Exchange) bool {
 	return e.OutputState() != nil && e.OwnState().Clock == plan.ClockEvent
 }
 
-// correctTTLs applies ttl.Correction to a plan: under a TTL in event time, a key then also expires when the gap between
-// two of its rows reaches the TTL. The outdated states, which an earlier release has stored, keep their old behaviour.
-func correctTTLs(old *plan.Plan, outdated []string) *plan.Plan {
-	exchanges, all := ttl.Correct(old.Exchanges, func(name string) bool { return slices.Contains(outdated, name) })
-	if len(all) == 0 {
-		return old
+// expireByRows applies ttl.ExpireByRows to a plan.
+func expireByRows(base *plan.Plan) *plan.Plan {
+	exchanges, states := ttl.ExpireByRows(base.Exchanges, nil)
+	if len(states) == 0 {
+		return base
 	}
-	pl := old.WithExchanges(exchanges)
-	for _, s := range all {
-		pl.Text += "\ncorrected " + ttl.Correction + " in " + s.State
+	pl := base.WithExchanges(exchanges)
+	for _, name := range states {
+		pl.Text += "\n" + ttl.PlanLine(name)
 	}
-	pl.Corrections = slices.Clone(pl.Corrections)
-	pl.Correct(plan.Correction{Name: ttl.Correction, Since: txstate.Semantics3, Outdated: func(store plan.Stored) (states []string) {
-		for _, s := range all {
-			if s.IsOld(store) {
-				states = append(states, s.State)
-			}
-		}
-		return states
-	}})
 	return pl
 }

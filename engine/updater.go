@@ -178,9 +178,7 @@ func newUpdaterFunctions[K comparable, V, T, R any](
 	if err := cmp.Or(errValues, errRecords, errResults); err != nil {
 		return nil, err
 	}
-	reading := g.s.p.reading()
-	keyed := Keyed[K, V, R]{keys: g.codec, values: values.With(reading), results: results, handler: handler, order: order}
-	keyed.maps.reading = reading
+	keyed := Keyed[K, V, R]{keys: g.codec, values: values, results: results, handler: handler, order: order}
 	return &updaterFunctions[K, V, T, R]{keyed: keyed, records: records, onRecord: onRecord}, nil
 }
 

@@ -48,7 +48,6 @@ func (k *Keyed[K, V, R]) currentMaps() (*updater.Call, *keyedMaps) { return k.ca
 // keyedMaps has the maps of an updater, for one goroutine.
 type keyedMaps struct {
 	declared []anyKeyedMap
-	reading  *value.Reading
 	entries  []any // the *MapEntries of each; allocated on first use
 	written  writtenRows
 }
@@ -69,20 +68,13 @@ func (m *KeyedMap[K, V]) Of(k anyKeyed) *MapEntries[K, V] {
 		maps.entries = make([]any, len(maps.declared))
 	}
 	if maps.entries[i] == nil {
-		maps.entries[i] = &MapEntries[K, V]{of: m.with(maps.reading)}
+		maps.entries[i] = &MapEntries[K, V]{of: m}
 	}
 	entries := maps.entries[i].(*MapEntries[K, V])
 	entries.call = call
 	entries.written = maps.written
 	entries.stored = call.Map(m.name)
 	return entries
-}
-
-// with returns a copy that decodes values as one pipeline does. Several pipelines may share m itself.
-func (m *KeyedMap[K, V]) with(r *value.Reading) *KeyedMap[K, V] {
-	other := *m
-	other.values = m.values.With(r)
-	return &other
 }
 
 // decodeValue decodes a stored value into *v.

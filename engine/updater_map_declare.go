@@ -68,8 +68,7 @@ func (m *KeyedMap[K, V]) declare(p *Pipeline, e *plan.Exchange) {
 	p.storesMap(stored, reflect.TypeFor[K](), values)
 	e.Process().Maps = append(e.Process().Maps, stored.fullName())
 	p.describe("  %s: keep the map %s", table.Name, m.name)
-	own := m.with(p.reading())
-	p.readable = append(p.readable, func() *plan.Stream { return own.readable(stored.fullName(), e) })
+	p.readable = append(p.readable, func() *plan.Stream { return m.readable(stored.fullName(), e) })
 }
 
 // readable returns the stream through which readers get the entries of the updater with the given exchange.

@@ -70,14 +70,7 @@ func sendInTimeOrder[K comparable, T any](g Grouped[K, T], o *operator, wire *va
 			}
 			rc.tc.Keys.Row(o.index, key)
 			origin = append(origin[:0], rc.order.carried...)
-			isPair := hasPairs
-			if rc.tc.Legacy.OrdersByTask { // the store keeps old semantics, whose rows carry nothing
-				origin = rc.appendOrigin(origin)
-				isPair = isPair && !roworder.HasRecord(origin)
-			} else {
-				isPair = isPair && roworder.IsOfTask(origin)
-			}
-			if isPair {
+			if hasPairs && roworder.IsOfTask(origin) {
 				origin = roworder.AppendOperatorOrigin(origin[:0], "", encoded)
 			}
 			delta = plan.EndAppended(updater.AppendRanked(plan.BeginAppended(delta), rc.time, origin, encoded))

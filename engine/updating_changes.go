@@ -165,8 +165,7 @@ func UpsertTo[T any](u Updating[T], name string, target UpsertTarget[T]) {
 	if isTopic { // sinks share the rows of a topic as those of a table
 		def.table = "topic " + topic.Topic
 	}
-	if w, ok := target.(postgresWriter); ok {
-		_, table := w.PostgresTable() // despite its name, this returns the table for any SQL database
+	if _, table, ok := sinkport.SQLTableOf(target); ok {
 		parts := relname.Split(table)
 		def.table = strings.ToLower(parts[len(parts)-1])
 	}

@@ -184,9 +184,6 @@ func pairCondition[A, B any](name string, where []func(A, B) bool, wireA *value.
 			return matches, nil
 		case pairs <= 0 && !IsTransient(cause): // the pair was rejected when it was new
 			return false, nil
-		case c.Legacy.KeepsFailedCalls && c.OnBad != plan.Stop:
-			c.Reject(plan.Rejected{Kind: plan.RejectBad, Step: name, Cause: cause.Error()})
-			return false, nil
 		}
 		return false, custom.Reject(c, plan.Rejected{Step: name}, cause)
 	}

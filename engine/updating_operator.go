@@ -10,7 +10,6 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/mem"
-	"github.com/tridentd/tridentd/internal/base/protobytes"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/updating"
 	"github.com/tridentd/tridentd/internal/op/upsert"
@@ -333,7 +332,7 @@ func appendColumns(dst []state.Column, name string, t reflect.Type, outer []refl
 	if mem.KindOf(t) != mem.None || slices.Contains(outer, t) {
 		return append(dst, state.Column{Name: name, Type: scalarName(t)})
 	}
-	if protobytes.IsMessage(t) && !slices.ContainsFunc(append(outer, t), value.HasMarshaler) {
+	if value.IsProtoMessage(t) && !slices.ContainsFunc(append(outer, t), value.HasMarshaler) {
 		return append(dst, state.Column{Name: name, Type: "protobuf"})
 	}
 	outer = append(outer, t)

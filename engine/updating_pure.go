@@ -190,14 +190,10 @@ func (t *retractTask) Row(key, row []byte) error {
 
 func (*retractTask) End() error { return nil }
 
-// compiler returns the plan.Compiler of the pipeline. In base, all operators have copies and no TTL is corrected.
+// compiler returns the plan.Compiler of the pipeline. In base, all operators have copies and expireByRows has not been applied.
 func (p *Pipeline) compiler(base *plan.Plan) plan.Compiler {
 	return func(c plan.Choices) (*plan.Plan, error) {
-		pl, err := withoutZones(base, c.Outdated)
-		if err != nil {
-			return nil, err
-		}
-		return correctTTLs(p.withCopies(pl, c.Copies), c.Outdated), nil
+		return expireByRows(p.withCopies(base, c.Copies)), nil
 	}
 }
 

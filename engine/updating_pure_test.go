@@ -13,7 +13,6 @@ import (
 	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -28,7 +27,7 @@ func TestPureFunctionsAvoidOnlyTheCopiesThatCanBeComputed(t *testing.T) {
 	count("merged", engine.MergeRows(orders, processed))
 	count("expiring", orders).TTLByBatch(time.Hour)
 	engine.Changes(orders, "changes")
-	pl, err := released.Unwrap(p.Plan())
+	pl, err := p.Plan()
 	if err != nil {
 		t.Fatal(err)
 	}

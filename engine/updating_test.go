@@ -21,7 +21,6 @@ import (
 	"github.com/tridentd/tridentd/engine/enginetest"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/sink/sqlsink"
 	"github.com/tridentd/tridentd/window"
 )
@@ -162,7 +161,7 @@ func storedRows(t *testing.T, p *engine.Pipeline, state string, in []feed) (n in
 			t.Fatal(err)
 		}
 	}
-	pl, err := released.Unwrap(p.Plan())
+	pl, err := p.Plan()
 	check(err)
 	script, err := scripted.NewScript(pl, "test", nil, steps)
 	check(err)

@@ -11,7 +11,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/query"
-	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 )
@@ -76,14 +75,14 @@ func ReadView[T any](ctx context.Context, h *Handle, name string) ([]T, batch.Tx
 // run's version of the pipeline.
 func (h *Handle) whenLoaded(ctx context.Context, read func(*query.Answers, *pebblestate.Snapshot) error) error {
 	var next batch.Txid
-	if run.PlanOf(h.run).StartsWithoutInput() { // its first batch writes the rows of totals
+	if h.run.Plan().StartsWithoutInput() { // its first batch writes the rows of totals
 		next = 1
 	}
 	for {
 		if err := h.run.WaitFor(ctx, next); err != nil {
 			return err
 		}
-		answers, snap, err := run.Read(h.run)
+		answers, snap, err := h.run.Read()
 		if err != nil {
 			return err
 		}
@@ -91,7 +90,7 @@ func (h *Handle) whenLoaded(ctx context.Context, read func(*query.Answers, *pebb
 		snap.Close() //nolint:errcheck // it only reads
 		switch {
 		case errors.Is(err, query.ErrOtherVersion):
-			if err := run.AwaitOwnVersion(ctx, h.run); err != nil {
+			if err := h.run.AwaitOwnVersion(ctx); err != nil {
 				return err
 			}
 		case batch.CodeOf(err) == batch.CodeLoading:

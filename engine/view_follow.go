@@ -85,7 +85,7 @@ var errNotStored = errors.New("its rows are computed when they are read, so it h
 // bind finds the view, and matches its columns with T.
 func (f *follower[T]) bind(ctx context.Context, answers *query.Answers, snap *pebblestate.Snapshot, name string) error {
 	if plainView(answers, name) != nil {
-		if plainView(run.ReadGateOf(f.h.run).Own(), name) == nil { // an edit has materialized it
+		if plainView(f.h.run.ReadGate().Own(), name) == nil { // an edit has materialized it
 			return answers.NotComputed(name)
 		}
 		return viewError(name, errNotStored, "declare it with CREATE MATERIALIZED VIEW")

@@ -170,9 +170,9 @@ func (db *DB) MakeBase(ctx context.Context, now time.Time) (Base, error) {
 	return db.makeBase(ctx, now, keepExisting, func() {})
 }
 
-// makeBaseInSteps is MakeBase, and returns the base's txid and size. It calls begun once that txid is fixed, before it
+// MakeBaseInSteps is MakeBase, and returns the base's txid and size. It calls begun once that txid is fixed, before it
 // copies the rows of a cluster's slots. After an error, begun may not have been called.
-func makeBaseInSteps(ctx context.Context, db *DB, now time.Time, begun func()) (batch.Txid, int64, error) {
+func MakeBaseInSteps(ctx context.Context, db *DB, now time.Time, begun func()) (batch.Txid, int64, error) {
 	b, err := db.makeBase(ctx, now, keepExisting, begun)
 	return b.Txid, b.Bytes, err
 }

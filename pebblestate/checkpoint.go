@@ -27,15 +27,15 @@ func (db *DB) Checkpoint(ctx context.Context, dir string) (batch.Txid, error) {
 	return db.checkpointTo(ctx, dir, checkpointOptions{})
 }
 
-// checkpointPlaced is Checkpoint, except that it leaves out the rows of a cluster's slots. The copy keeps its placement,
+// CheckpointPlaced is Checkpoint, except that it leaves out the rows of a cluster's slots. The copy keeps its placement,
 // so reading those states from it fails.
-func checkpointPlaced(ctx context.Context, db *DB, dir string) (batch.Txid, error) {
+func CheckpointPlaced(ctx context.Context, db *DB, dir string) (batch.Txid, error) {
 	return db.checkpointTo(ctx, dir, checkpointOptions{staysPlaced: true})
 }
 
 type checkpointOptions struct {
 	begun       func() // if not nil, it is called once later commits cannot change the copy
-	staysPlaced bool   // see checkpointPlaced
+	staysPlaced bool   // see CheckpointPlaced
 }
 
 func (db *DB) checkpointTo(ctx context.Context, dir string, how checkpointOptions) (batch.Txid, error) {

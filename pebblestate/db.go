@@ -61,9 +61,9 @@ type DB struct {
 	rec     record
 	// filedFormat is the version in the file FORMAT. writing guards it too.
 	filedFormat int
-	watches     []*writeWatch // guarded by writing
-	planWritten bool          // a plan was stored after the last version was published; guarded by writing
-	hosting     *hosting      // nil unless the store is staged
+	watches     []*Watch // guarded by writing
+	planWritten bool     // a plan was stored after the last version was published; guarded by writing
+	hosting     *hosting // nil unless the store is staged
 
 	// manifested is set once Pebble has started a new MANIFEST since it was opened. Until then, a Pebble checkpoint
 	// would have an empty MANIFEST. Pebble normally starts one when it flushes the old logs during Open. There are no

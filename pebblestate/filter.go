@@ -6,7 +6,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
 
-	"github.com/tridentd/tridentd/internal/base/stageport"
+	"github.com/tridentd/tridentd/internal/base/index"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -66,5 +66,5 @@ func (f pointFilter) leavesOut(key []byte) bool {
 	if idBytes <= 0 || lead >= len(key) {
 		return false
 	}
-	return state.IsIndexKey(key[lead:]) && (!f.hasPages || !stageport.IsPageKey(key[lead:]))
+	return state.IsIndexKey(key[lead:]) && (!f.hasPages || !index.IsPageKey(key[lead:]))
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/tridentd/tridentd/internal/base/stageport"
+	"github.com/tridentd/tridentd/internal/base/index"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -45,7 +45,7 @@ func TestFilterLeavesOutIndexRowsAndHidesNoKey(t *testing.T) {
 
 // A release that knows no pages can rewrite their tables before it refuses the store.
 func TestFiltersOfEarlierReleasesHideNoPage(t *testing.T) {
-	page := append(appendShard(rowPrefix(1), 0), state.IndexMark, 0, 0, stageport.PagePart)
+	page := append(appendShard(rowPrefix(1), 0), state.IndexMark, 0, 0, index.PagePart)
 	filterOf := func(policy pebble.FilterPolicy, key []byte) []byte {
 		w := policy.NewWriter(pebble.TableFilter)
 		w.AddKey(rowPrefix(2))

@@ -3,7 +3,7 @@ package pebblestate
 import (
 	"bytes"
 
-	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -63,7 +63,7 @@ func (f *folder) combine(older, newer state.Write) (_ state.Write, err error) {
 		return newer, nil
 	case older.Op == state.Delete:
 		newer.Op = state.Set
-		newer.Value, err = agg.Folded(newer.Value)
+		newer.Value, err = aggcell.Folded(newer.Value)
 		return newer, err
 	}
 	begin := len(f.values)

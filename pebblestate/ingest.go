@@ -23,7 +23,7 @@ const (
 	ingestKeys = 40 << 10
 	// A write with fewer keys is also ingested if it has at least minIngestBytes, and fills an eighth of a memtable.
 	minIngestBytes = 2 << 20
-	// minInputTableBytes is the size from which a write of DB.WriteInput is ingested. It is lower than minIngestBytes,
+	// minInputTableBytes is the size from which a write of WriteInput is ingested. It is lower than minIngestBytes,
 	// because such input has been compressed to about a third.
 	minInputTableBytes = 512 << 10
 	// stagedPrefix begins the name of a table in Pebble's directory until Pebble has given it a number.
@@ -35,7 +35,7 @@ func (db *DB) isLarge(keys, size int64) bool {
 	return keys >= db.opts.ingestKeys || size >= max(db.opts.MemTableBytes/8, minIngestBytes)
 }
 
-// isBulkInput reports whether a batch is a large write of DB.WriteInput, which begins with its segments.
+// isBulkInput reports whether a batch is a large write of WriteInput, which begins with its segments.
 func isBulkInput(b *pebble.Batch) bool {
 	if b.Len() < minInputTableBytes {
 		return false

@@ -168,7 +168,7 @@ func TestBulkInputIsIngested(t *testing.T) {
 	defer mustClose(t, db)
 	for want, size := range []int{minInputTableBytes / 2, minInputTableBytes} {
 		in := Input{Log: "log", Segments: []InputSegment{{Data: make([]byte, size)}}}
-		if err := db.WriteInput(t.Context(), in); err != nil {
+		if err := WriteInput(t.Context(), db, in); err != nil {
 			t.Fatal(err)
 		}
 		if got := pebbleOf(db).Metrics().Ingest.Count; got != uint64(want) {
@@ -183,7 +183,7 @@ func TestBulkInputNeedsNoCompaction(t *testing.T) {
 	const writes = 5
 	for number := range uint64(writes) {
 		segment := InputSegment{Number: number, Data: make([]byte, minInputTableBytes)}
-		if err := db.WriteInput(t.Context(), Input{Log: "log", Segments: []InputSegment{segment}}); err != nil {
+		if err := WriteInput(t.Context(), db, Input{Log: "log", Segments: []InputSegment{segment}}); err != nil {
 			t.Fatal(err)
 		}
 	}

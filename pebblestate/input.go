@@ -16,8 +16,6 @@ import (
 // Input is a write to a log of kept input: the records of sources that cannot reread them. A log is a sequence of
 // numbered segments, whose content is opaque to the store. Segments are trimmed with the ledger entries of the batches
 // that have read them.
-//
-// It is for this module's own use.
 type Input struct {
 	Log      string
 	Segments []InputSegment
@@ -79,7 +77,7 @@ func (w *writer) putInput(in *Input) error {
 }
 
 // WriteInput stores segments ahead of the batches that read them, and the log's note, in one synced write.
-func (db *DB) WriteInput(ctx context.Context, in Input) error {
+func WriteInput(ctx context.Context, db *DB, in Input) error {
 	return store{db}.write(ctx, func(w *writer) (func(), error) {
 		if in.Batch != 0 {
 			return func() {}, w.putBatchInput(&in)
@@ -98,15 +96,15 @@ func (db *DB) WriteInput(ctx context.Context, in Input) error {
 }
 
 // CopyInput copies the kept input of the batches that have been replayed into db. from is a snapshot of the store that
-// originally ran them. It is for this module's own use.
-func (db *DB) CopyInput(ctx context.Context, from *Snapshot) error {
+// originally ran them.
+func CopyInput(ctx context.Context, db *DB, from *Snapshot) error {
 	own, err := db.Snapshot()
 	if err != nil {
 		return err
 	}
 	defer own.Close() //nolint:errcheck // it only reads
-	ownNotes, errOwn := own.InputNotes(ctx)
-	notes, errFrom := from.InputNotes(ctx)
+	ownNotes, errOwn := InputNotes(ctx, own)
+	notes, errFrom := InputNotes(ctx, from)
 	if err := cmp.Or(errOwn, errFrom); err != nil {
 		return err
 	}
@@ -123,13 +121,13 @@ func (db *DB) CopyInput(ctx context.Context, from *Snapshot) error {
 
 func (db *DB) copyLog(ctx context.Context, log string, own, from *Snapshot) error {
 	const writeBytes = 4 << 20
-	next, errOwn := own.InputRead(ctx, log)
+	next, errOwn := InputRead(ctx, own, log)
 	last, read, errFrom := from.inputReadBefore(ctx, log, own.Txid()+1)
 	err := cmp.Or(errOwn, errFrom)
 	for err == nil && next < read {
 		err = store{db}.write(ctx, func(w *writer) (func(), error) {
 			for ; next < read && w.b.Len() < writeBytes; next++ {
-				data, ok, err := from.InputSegment(log, next)
+				data, ok, err := ReadInputSegment(from, log, next)
 				if err == nil && ok { // otherwise it has been trimmed
 					err = w.set(inputKey(inputSegment, log, next), data)
 				}
@@ -143,8 +141,8 @@ func (db *DB) copyLog(ctx context.Context, log string, own, from *Snapshot) erro
 	return err
 }
 
-// InputNotes returns the note of each log of kept input, by the log's name. It is for this module's own use.
-func (s *Snapshot) InputNotes(ctx context.Context) (map[string][]byte, error) {
+// InputNotes returns the note of each log of kept input, by the log's name.
+func InputNotes(ctx context.Context, s *Snapshot) (map[string][]byte, error) {
 	bounds := &pebble.IterOptions{LowerBound: []byte{kindInput, inputNote}, UpperBound: []byte{kindInput, inputNote + 1}}
 	it, err := snapshotOf(s.v).NewIterWithContext(ctx, bounds)
 	if err != nil {
@@ -157,14 +155,13 @@ func (s *Snapshot) InputNotes(ctx context.Context) (map[string][]byte, error) {
 	return notes, s.db.closed(it, nil)
 }
 
-// InputSegment returns a segment of a log of kept input. It is for this module's own use.
-func (s *Snapshot) InputSegment(log string, number uint64) (data []byte, ok bool, err error) {
+// ReadInputSegment returns a segment of a log of kept input.
+func ReadInputSegment(s *Snapshot, log string, number uint64) (data []byte, ok bool, err error) {
 	return s.db.read(s.v, inputKey(inputSegment, log, number))
 }
 
-// InputRead returns the number of a log's segments that the committed batches have read. It is for this module's own
-// use.
-func (s *Snapshot) InputRead(ctx context.Context, log string) (uint64, error) {
+// InputRead returns the number of a log's segments that the committed batches have read.
+func InputRead(ctx context.Context, s *Snapshot, log string) (uint64, error) {
 	_, read, err := s.inputReadBefore(ctx, log, s.Txid()+1)
 	return read, err
 }
@@ -200,7 +197,7 @@ func (db *DB) inputSpans(ctx context.Context, txid batch.Txid) (before, from []k
 		return nil, nil, err
 	}
 	defer snap.Close() //nolint:errcheck // it only reads
-	notes, err := snap.InputNotes(ctx)
+	notes, err := InputNotes(ctx, snap)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -213,7 +210,7 @@ func (db *DB) inputSpans(ctx context.Context, txid batch.Txid) (before, from []k
 			return nil, nil, err
 		}
 		// Segments that no batch has read yet do not count, because no trimming could remove them.
-		end, err := snap.InputRead(ctx, log)
+		end, err := InputRead(ctx, snap, log)
 		if err != nil {
 			return nil, nil, err
 		}

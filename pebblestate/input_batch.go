@@ -31,8 +31,8 @@ func (w *writer) putBatchInput(in *Input) error {
 	return nil
 }
 
-// BatchInputSegment is InputSegment for a log that belongs to one batch. It is for this module's own use.
-func (s *Snapshot) BatchInputSegment(txid batch.Txid, log string, number uint64) (data []byte, ok bool, err error) {
+// ReadBatchInputSegment is ReadInputSegment for a log that belongs to one batch.
+func ReadBatchInputSegment(s *Snapshot, txid batch.Txid, log string, number uint64) (data []byte, ok bool, err error) {
 	return s.db.read(s.v, batchInputKey(txid, log, number))
 }
 

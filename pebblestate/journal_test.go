@@ -273,7 +273,7 @@ func TestAStreamToTheJournalLeavesRoomForTheHost(t *testing.T) {
 		fs.free.Store(DefaultMinFreeBytes + 2*hostWriteBytes)
 		return nil
 	}
-	staged, err := openStaged(t.Context(), host, 1<<20, fillDisk)
+	staged, err := OpenStaged(t.Context(), host, 1<<20, fillDisk)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
-	"github.com/tridentd/tridentd/internal/base/stageport"
 )
 
 // A follower has no write sets, only the operations of Pebble that the journal holds. This file finds the keys of the
@@ -20,6 +19,14 @@ const (
 	shardBytes     = 2 // see appendShard
 )
 
+// Written is what a journal has changed in one state of a follower's store.
+type Written struct {
+	// Keys were written or deleted. They are in no order, and may repeat.
+	Keys [][]byte
+	// Unknown says that any row may have changed. Keys is then empty.
+	Unknown bool
+}
+
 // keyCollector collects the changed keys of some states. db.writing guards it.
 type keyCollector struct {
 	db     *DB
@@ -27,16 +34,16 @@ type keyCollector struct {
 }
 
 type collectedState struct {
-	stageport.Written
+	Written
 	name      string
 	schemaKey []byte
 	prefix    []byte // nil if the state does not exist yet
 	bytes     int
 }
 
-// collectKeys notes what Follow and Lead write to some states, until finish is called. finish returns the result by
+// CollectKeys notes what Follow and Lead write to some states, until finish is called. finish returns the result by
 // state, and the txid that readers see by then.
-func collectKeys(db *DB, states []string) (finish func() (batch.Txid, map[string]stageport.Written)) {
+func CollectKeys(db *DB, states []string) (finish func() (batch.Txid, map[string]Written)) {
 	db.writing.Lock()
 	defer db.writing.Unlock()
 	c := &keyCollector{db: db}
@@ -53,11 +60,11 @@ func collectKeys(db *DB, states []string) (finish func() (batch.Txid, map[string
 	return c.finish
 }
 
-func (c *keyCollector) finish() (batch.Txid, map[string]stageport.Written) {
+func (c *keyCollector) finish() (batch.Txid, map[string]Written) {
 	c.db.writing.Lock()
 	defer c.db.writing.Unlock()
 	c.db.journal.collector = nil
-	written := map[string]stageport.Written{}
+	written := map[string]Written{}
 	for _, s := range c.states {
 		written[s.name] = s.Written
 	}
@@ -92,7 +99,7 @@ func (c *keyCollector) add(kind pebble.InternalKeyKind, key, value []byte) error
 	for _, s := range c.states {
 		switch {
 		case bytes.Equal(key, keyPlan), bytes.Equal(key, s.schemaKey):
-			s.Written = stageport.Written{Unknown: true}
+			s.Written = Written{Unknown: true}
 		case s.Unknown, s.prefix == nil:
 		case kind == pebble.InternalKeyKindRangeDelete:
 			if err := c.addRange(s, key, value); err != nil {
@@ -131,7 +138,7 @@ func (s *collectedState) addRow(stored []byte) {
 	key := stored[len(s.prefix)+shardBytes:]
 	s.bytes += len(key) + sliceBytes
 	if s.bytes > collectedBytes {
-		s.Written = stageport.Written{Unknown: true}
+		s.Written = Written{Unknown: true}
 		return
 	}
 	s.Keys = append(s.Keys, bytes.Clone(key))

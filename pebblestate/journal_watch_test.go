@@ -31,7 +31,7 @@ func TestFollowerCollectsChangedKeys(t *testing.T) {
 			mustCommit(t, leader, commitOf(5, set))
 			mustCommit(t, leader, commitOf(6, setOf("new", 4, setKey("c", value))))
 
-			finish := collectKeys(follower, []string{"counts", "new", "absent"})
+			finish := CollectKeys(follower, []string{"counts", "new", "absent"})
 			_, err = follower.Follow(ctx)
 			j.must(err)
 			txid, written := finish()

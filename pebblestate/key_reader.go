@@ -6,7 +6,6 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
-	"github.com/tridentd/tridentd/internal/base/stageport"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -23,9 +22,9 @@ type keyReader struct {
 	err   error // set if the slots of a cluster hold the state
 }
 
-// newKeyReader returns a reader of a state that is not InSlots. It is fastest if the keys are ordered by their shard, and
+// NewKeyReader returns a reader of a state that is not InSlots. It is fastest if the keys are ordered by their shard, and
 // ascend within it. It must be closed before the snapshot.
-func newKeyReader(s *Snapshot, name string) stageport.ShardReader {
+func NewKeyReader(s *Snapshot, name string) ShardReader {
 	return &keyReader{snap: s, table: s.v.states[name], err: s.checkLocal(name)}
 }
 

@@ -38,7 +38,7 @@ func TestAKeyReaderReadsItsSnapshot(t *testing.T) {
 		mustCommit(t, db, commitOf(3, setOf("new", o.Shards, later...), setOf("s", o.Shards, later...)))
 
 		for _, name := range []string{"s", "new"} {
-			r := newKeyReader(snap, name)
+			r := NewKeyReader(snap, name)
 			for i := range keys + 10 {
 				got, ok, err := r.Get(t.Context(), []byte(numberedKey(i)))
 				want, exists := m[name][numberedKey(i)]

@@ -4,15 +4,15 @@ import (
 	"bytes"
 	"testing"
 
-	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/state"
 )
 
 func TestASequenceWithoutAValueIsFoldedOnlyWhenNothingCanPrecedeIt(t *testing.T) {
-	delta := agg.AppendSumFloat(nil, 0.5, 1)
-	sequence := agg.AppendSequence(nil, delta)
+	delta := aggcell.AppendSumFloat(nil, 0.5, 1)
+	sequence := aggcell.AppendSequence(nil, delta)
 	for includesBase, want := range map[bool][]byte{true: delta, false: sequence} {
-		m, err := newMerger(agg.Merge).Merge(nil, sequence)
+		m, err := newMerger(aggcell.Merge).Merge(nil, sequence)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -20,7 +20,7 @@ func TestASequenceWithoutAValueIsFoldedOnlyWhenNothingCanPrecedeIt(t *testing.T)
 			t.Errorf("with the oldest operand %t: got %x (%v), want %x", includesBase, got, err, want)
 		}
 	}
-	f := folder{merge: agg.Merge}
+	f := folder{merge: aggcell.Merge}
 	got, err := f.combine(state.Write{Op: state.Delete}, state.Write{Op: state.Merge, Value: sequence})
 	if err != nil || got.Op != state.Set || !bytes.Equal(got.Value, delta) {
 		t.Errorf("after a deletion: got %v (%v), want %x", got, err, delta)

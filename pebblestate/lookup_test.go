@@ -76,7 +76,7 @@ func TestALookupIsNeverBehindItsSnapshot(t *testing.T) {
 	}
 
 	var seen []string
-	watch := newWatch(l.DB)
+	watch := NewWatch(l.DB)
 	defer watch.Close()
 	before, err := watch.Advance(func(*state.WriteSet) { // it is called after the update of each state
 		snap, err := l.Snapshot()

@@ -8,11 +8,11 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 )
 
 // mergerName is stored with every SSTable, and Pebble opens a database only with the merger that wrote it. Any change
-// to the results of agg.Merge needs a new name and a new format version. A new kind of operand needs only a new
+// to the results of aggcell.Merge needs a new name and a new format version. A new kind of operand needs only a new
 // semantics version, whose ledger entries older builds refuse.
 const mergerName = "tridentd.agg.v1"
 
@@ -102,7 +102,7 @@ func (m *valueMerger) Finish(includesBase bool) (_ []byte, _ io.Closer, err erro
 		}
 	}
 	if includesBase { // the key may have only operands
-		if m.acc, err = agg.Folded(m.acc); err != nil {
+		if m.acc, err = aggcell.Folded(m.acc); err != nil {
 			return nil, nil, err
 		}
 	}

@@ -21,7 +21,9 @@ import (
 // take a name that another gives up.
 type Migration struct {
 	Entry txstate.Entry
-	Plan  Plan
+	// Beneath changes the states beneath the recorded batches. Entry is not written, and no txid is used.
+	Beneath bool
+	Plan    Plan
 	// Drop lists the states to delete, with all their rows.
 	Drop []string
 	// Rename renames states, and Sources renames the sources whose positions are kept. Both are keyed by the old name.
@@ -41,25 +43,26 @@ type Migration struct {
 }
 
 // Migrate applies m. Anything to drop or rename that does not exist is skipped. It panics if the txid of m.Entry does
-// not follow the last committed one, and must not be called while batches are recorded or in flight.
+// not follow the last committed one, and must not be called while batches are in flight. Batches may be recorded only
+// if m.Beneath is set.
 //
 // The rows of Fill are written first, in pieces that no reader sees. After an error or a crash, the migration is either
 // complete, or has left only those invisible rows, which DiscardStaged removes.
-func (db *DB) Migrate(ctx context.Context, m Migration) error { return migrateStaged(ctx, db, m, nil) }
+func (db *DB) Migrate(ctx context.Context, m Migration) error { return MigrateStaged(ctx, db, m, nil) }
 
-// migrateStaged is like DB.Migrate, but also moves the given states from their staged stores into db, replacing any
+// MigrateStaged is like DB.Migrate, but also moves the given states from their staged stores into db, replacing any
 // states with the same names. Those stores must not be written afterwards.
-func migrateStaged(ctx context.Context, db *DB, m Migration, staged []takenState) error {
+func MigrateStaged(ctx context.Context, db *DB, m Migration, staged []StagedState) error {
 	if p := db.Placement(); p.Seeded {
 		return p.refuse("migrate", "it cannot be migrated")
 	}
 	return applyMigration(ctx, db, m, staged, nil)
 }
 
-// migratePlaced is migrateStaged for the store of a cluster's master. The slots must have prepared their part of the
+// MigratePlaced is MigrateStaged for the store of a cluster's master. The slots must have prepared their part of the
 // migration under the txid and attempt of m.Entry. inSlots lists the states whose new rows they hold. m must give those
 // no rows, and must rename no state.
-func migratePlaced(ctx context.Context, db *DB, m Migration, staged []takenState, inSlots []string) error {
+func MigratePlaced(ctx context.Context, db *DB, m Migration, staged []StagedState, inSlots []string) error {
 	p := db.Placement()
 	p.States = slices.DeleteFunc(p.States, func(name string) bool { return slices.Contains(m.Drop, name) })
 	p.States = slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.States, inSlots))))
@@ -67,7 +70,7 @@ func migratePlaced(ctx context.Context, db *DB, m Migration, staged []takenState
 }
 
 // applyMigration also replaces the placement, unless placed is nil.
-func applyMigration(ctx context.Context, db *DB, m Migration, staged []takenState, placed *Placement) error {
+func applyMigration(ctx context.Context, db *DB, m Migration, staged []StagedState, placed *Placement) error {
 	s := &staging{staged: map[string]*table{}}
 	if len(m.Filled) > 0 {
 		var err error
@@ -92,7 +95,7 @@ func applyMigration(ctx context.Context, db *DB, m Migration, staged []takenStat
 	}
 	db.writing.Lock()
 	defer db.writing.Unlock()
-	if want := db.rec.committed.txid + 1; m.Entry.Txid != want || len(db.rec.recorded) > 0 {
+	if want := db.rec.committed.txid + 1; m.Entry.Txid != want || len(db.rec.recorded) > 0 && !m.Beneath {
 		panic(fmt.Sprintf("pebblestate: migration as txid %d, expected %d; %d batches are recorded", m.Entry.Txid, want, len(db.rec.recorded)))
 	}
 	if err := ctx.Err(); err != nil {
@@ -121,12 +124,15 @@ func applyMigration(ctx context.Context, db *DB, m Migration, staged []takenStat
 			return err
 		}
 	}
-	last := committed{txid: m.Entry.Txid, chain: m.Entry.Chain, time: m.Entry.Time}
-	if err := w.set(keyCommitted, last.append(nil)); err != nil {
-		return err
-	}
-	if err := w.set(txidKey(kindLedger, m.Entry.Txid), appendEntry(nil, &m.Entry)); err != nil {
-		return err
+	last := db.rec.committed
+	if !m.Beneath {
+		last = committed{txid: m.Entry.Txid, chain: m.Entry.Chain, time: m.Entry.Time}
+		if err := w.set(keyCommitted, last.append(nil)); err != nil {
+			return err
+		}
+		if err := w.set(txidKey(kindLedger, m.Entry.Txid), appendEntry(nil, &m.Entry)); err != nil {
+			return err
+		}
 	}
 	if err := w.putPlan(&m.Plan); err != nil {
 		return err

@@ -14,8 +14,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/platform"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -87,11 +87,11 @@ type Options struct {
 	// MinFreeBytes is the free space that a commit must leave on the device, so that Pebble's background work can
 	// finish. Below it, commits fail with batch.CodeStoreFull before anything is written. Negative means none.
 	MinFreeBytes int64
-	// Fatal is called when Pebble cannot continue, and must not return. If nil, the cause is logged and the process
-	// exits with status 1. No committed data is lost.
+	// Fatal is called when Pebble cannot continue, and must not return. If nil, the process exits with status 1,
+	// after it has written the cause to Logger or, without one, to standard error. No committed data is lost.
 	Fatal func(error)
 
-	merge          mergeFunc     // nil: agg.Merge
+	merge          mergeFunc     // nil: aggcell.Merge
 	passing        bool          // opened only briefly; no owner file is written, so other processes wait
 	ignoreFloor    bool          // do not fail if the latest commits have been lost
 	compactBytes   int64         // 0 means the constant compactBytes
@@ -143,12 +143,17 @@ func (o Options) withDefaults() (Options, error) {
 		o.Shards = DefaultShards
 	}
 	if o.merge == nil {
-		o.merge = agg.Merge
+		o.merge = aggcell.Merge
 	}
 	if o.Fatal == nil {
 		logger := o.Logger
 		o.Fatal = func(err error) {
-			logger.Error("the database cannot continue; committed data is safe", "error", err)
+			const message = "the database cannot continue; committed data is safe"
+			if logger.IsError() {
+				logger.Error(message, "error", err)
+			} else { // the default logger discards everything
+				fmt.Fprintf(os.Stderr, "tridentd: %s: %v\n", message, err)
+			}
 			os.Exit(1)
 		}
 	}

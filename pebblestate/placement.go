@@ -14,7 +14,6 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/phrase"
-	"github.com/tridentd/tridentd/internal/base/stageport"
 	"github.com/tridentd/tridentd/pebblestate/internal/cache"
 	"github.com/tridentd/tridentd/state"
 )
@@ -54,6 +53,8 @@ const AllShards = -1
 type Remote interface {
 	Get(ctx context.Context, at Point, name string, key []byte) (value []byte, ok bool, err error)
 	Scan(ctx context.Context, at Point, name string, shard int, from, to []byte) iter.Seq2[Row, error]
+	// ReadRanges reads many ranges with one request to each slot, until yield returns false.
+	ReadRanges(ctx context.Context, at Point, read SlotRead, yield func(Row) bool) error
 	LastKey(ctx context.Context, at Point, name string) ([]byte, error)
 	Size(ctx context.Context, at Point, name string) (Size, error)
 	// Copy passes the rows of all states to put, in any order and one call at a time.
@@ -125,7 +126,7 @@ func (db *DB) Place(ctx context.Context, p Placement) error {
 // refuse returns the error for an operation that is impossible while the slots hold the rows.
 func (p *Placement) refuse(op, consequence string) error {
 	return batch.NewError(batch.Permanent, batch.CodeConfiguration, op,
-		&stageport.InSlotsError{Slots: p.Slots, Consequence: consequence}, remedyWhole)
+		&InSlotsError{Slots: p.Slots, Consequence: consequence}, remedyWhole)
 }
 
 func deleteRows(b *pebble.Batch, t *table) error {
@@ -264,6 +265,8 @@ func (r noRemote) Scan(context.Context, Point, string, int, []byte, []byte) iter
 	return func(yield func(Row, error) bool) { yield(Row{}, r.err) }
 }
 
+func (r noRemote) ReadRanges(context.Context, Point, SlotRead, func(Row) bool) error { return r.err }
+
 func (r noRemote) LastKey(context.Context, Point, string) ([]byte, error) { return nil, r.err }
 func (r noRemote) Size(context.Context, Point, string) (Size, error)      { return Size{}, r.err }
 func (r noRemote) Copy(context.Context, Point, PutRows) error             { return r.err }
@@ -319,4 +322,14 @@ func addRemoteRows(ctx context.Context, s *Snapshot, p *pebble.DB) error {
 		return err
 	}
 	return flushCopy(ctx, p)
+}
+
+// InSlotsError is the cause with which a store refuses what it could do if it had the rows of a cluster's slots.
+type InSlotsError struct {
+	Slots       int
+	Consequence string
+}
+
+func (e *InSlotsError) Error() string {
+	return fmt.Sprintf("the store's rows are in the %d slots of a cluster, so %s", e.Slots, e.Consequence)
 }

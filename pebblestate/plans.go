@@ -186,3 +186,9 @@ func (w *writer) putPlan(p *Plan) error {
 	w.db.planWritten = true
 	return w.set(keyPlan, enc.AppendUint64(nil, p.Sum))
 }
+
+// PlanOf returns the fields of the Plan that the states of a snapshot belong to. They are zero if none has been set.
+func PlanOf(s *Snapshot) (sum uint64, definition []byte, _ error) {
+	p, _, err := s.db.planAt(s.v)
+	return p.Sum, p.Definition, err
+}

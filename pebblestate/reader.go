@@ -100,19 +100,3 @@ func (db *DB) keyHashes(v *version, t *table, shard, limit int) (hashes []uint64
 	complete = !it.Valid()
 	return hashes, complete, db.closed(it, db.failedRead(it.Error()))
 }
-
-// PrefetchKeys was the most keys that Prefetch took at once.
-//
-// Deprecated: Prefetch does nothing.
-const PrefetchKeys = 64
-
-// ShardKey is a key with its shard.
-type ShardKey struct {
-	Shard int
-	Key   []byte
-}
-
-// Prefetch does nothing.
-//
-// Deprecated: Reads are as fast without it.
-func Prefetch(state.Reader, []ShardKey) {}

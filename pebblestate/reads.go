@@ -66,8 +66,8 @@ func ReadStored(s *Snapshot, name string, position []byte, take func(key, value 
 	return readBetween(s, t, position, enc.PrefixEnd(t.prefix), take)
 }
 
-// readShard is like ReadStored for all rows of one shard. It ends early if take returns false.
-func readShard(s *Snapshot, name string, shard int, take func(key, value []byte) bool) error {
+// ReadShard is like ReadStored for all rows of one shard. It ends early if take returns false.
+func ReadShard(s *Snapshot, name string, shard int, take func(key, value []byte) bool) error {
 	if err := s.checkLocal(name); err != nil {
 		return err
 	}
@@ -86,6 +86,7 @@ func readBetween(s *Snapshot, t *table, from, to []byte, take func(key, value []
 	if err != nil {
 		return nil, s.db.failedRead(err)
 	}
+	defer it.Close() //nolint:errcheck // it only repeats it.Error
 	lead := len(appendShard(slices.Clip(t.prefix), 0))
 	for valid := it.First(); valid; valid = it.Next() {
 		var value []byte
@@ -98,5 +99,5 @@ func readBetween(s *Snapshot, t *table, from, to []byte, take func(key, value []
 		}
 	}
 	noteScan(s.db, t.prefix, it)
-	return next, s.db.closed(it, s.db.failedRead(cmp.Or(err, it.Error())))
+	return next, s.db.failedRead(cmp.Or(err, it.Error()))
 }

@@ -13,15 +13,21 @@ import (
 	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/sorting"
-	"github.com/tridentd/tridentd/internal/base/stageport"
 	"github.com/tridentd/tridentd/pebblestate/internal/upkeep"
 )
 
 // The rows of a removed state stay on disk in the SSTables that have not been compacted since, and in those that bases
 // link to. Even the base of the migration that has removed the state has them.
 
-// diskUsage returns the size of the store's SSTables, and that of the files which only bases have. It reads no rows.
-func diskUsage(db *DB) (u stageport.Usage, _ error) {
+// Usage is the space that a store takes.
+type Usage struct {
+	StoreBytes int64 // of the states and the ledger, without recent writes
+	Bases      int   // the number of base snapshots
+	BaseBytes  int64 // of the files that only base snapshots keep
+}
+
+// DiskUsage returns the size of the store's SSTables, and that of the files which only bases have. It reads no rows.
+func DiskUsage(db *DB) (u Usage, _ error) {
 	counted, err := db.liveTables()
 	if err != nil {
 		return u, err
@@ -80,10 +86,16 @@ func (db *DB) liveTables() (map[baseFile]bool, error) {
 	return tables, nil
 }
 
-// reclaim compacts the rows of removed states away, and replaces all bases by one of the last committed batch. Commits
+// Reclaimed is the result of Reclaim.
+type Reclaimed struct {
+	Bytes int64      // the space that has been freed, less what batches have written meanwhile
+	Base  batch.Txid // of the remaining base snapshot, or 0 if the store has none
+}
+
+// Reclaim compacts the rows of removed states away, and replaces all bases by one of the last committed batch. Commits
 // continue meanwhile.
-func reclaim(ctx context.Context, db *DB) (r stageport.Reclaimed, _ error) {
-	before, err := diskUsage(db)
+func Reclaim(ctx context.Context, db *DB) (r Reclaimed, _ error) {
+	before, err := DiskUsage(db)
 	if err != nil {
 		return r, err
 	}
@@ -101,7 +113,7 @@ func reclaim(ctx context.Context, db *DB) (r stageport.Reclaimed, _ error) {
 			}
 		}
 	}
-	after, err := diskUsage(db)
+	after, err := DiskUsage(db)
 	r.Bytes = max(0, before.StoreBytes+before.BaseBytes-after.StoreBytes-after.BaseBytes)
 	return r, err
 }
@@ -197,4 +209,13 @@ func spansBetween(states map[string]*table) (spans [][2][]byte) {
 		start = enc.PrefixEnd(prefix)
 	}
 	return spans
+}
+
+// FreeBytes returns how much more may be written to the store's device, or -1 if that is unknown.
+func FreeBytes(db *DB) int64 {
+	usage, err := db.opts.FS.GetDiskUsage(db.opts.Dir)
+	if err != nil {
+		return -1
+	}
+	return max(int64(usage.AvailBytes)-max(db.opts.MinFreeBytes, 0), 0)
 }

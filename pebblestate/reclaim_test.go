@@ -10,7 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 )
 
-// The newest base has the store's txid, so reclaim has to replace it under the same name.
+// The newest base has the store's txid, so Reclaim has to replace it under the same name.
 func TestReclaimCrash(t *testing.T) {
 	t.Parallel()
 	mem := vfs.NewCrashableMem()
@@ -27,7 +27,7 @@ func TestReclaimCrash(t *testing.T) {
 		t.Fatal(err)
 	}
 	points.promised.Store(1)
-	if result, err := reclaim(t.Context(), db); err != nil || result.Base != 1 {
+	if result, err := Reclaim(t.Context(), db); err != nil || result.Base != 1 {
 		t.Fatalf("%+v, %v", result, err)
 	}
 	if bases, err := db.Bases(); err != nil || len(bases) != 1 || bases[0].Created.Equal(baseTime) {
@@ -48,7 +48,7 @@ func TestReclaimCrash(t *testing.T) {
 			mustHold(t, base, want)
 			mustClose(t, base)
 		}
-		if _, err := reclaim(t.Context(), db); err != nil {
+		if _, err := Reclaim(t.Context(), db); err != nil {
 			t.Fatalf("%s: %v", im.op, err)
 		}
 		if names, err := listDir(im.fs, testDir+"/base"); err != nil || len(names) != len(basesOf(t, db)) {
@@ -61,7 +61,7 @@ func TestReclaimCrash(t *testing.T) {
 	}
 }
 
-// A store can be closed or reopened while reclaim waits.
+// A store can be closed or reopened while Reclaim waits.
 func TestReclaimStopsWaitingForAClosedStore(t *testing.T) {
 	t.Parallel()
 	db := mustOpen(t, testOptions(vfs.NewMem()))

@@ -8,7 +8,6 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
-	"github.com/tridentd/tridentd/internal/base/stageport"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -26,7 +25,21 @@ const (
 	maxPassedBytes = 4 << 10
 )
 
-// shardReader implements stageport.ShardReader.
+// ShardSource is implemented by the readers that DB.State returns.
+type ShardSource interface {
+	// ForShard returns a reader for a caller that is about to read about this many keys of a shard, in ascending order.
+	// The reader sees at least the commits that have returned.
+	ForShard(shard, keys int) ShardReader
+}
+
+// ShardReader reads any key of its state, but is fastest for ascending keys of a shard. It is for one goroutine, and must
+// be closed.
+type ShardReader interface {
+	state.Reader
+	Close()
+}
+
+// shardReader implements ShardReader.
 type shardReader struct {
 	cached          *reader
 	shard, keys     int
@@ -41,8 +54,8 @@ type shardReader struct {
 	stepCredit int // see advance
 }
 
-// ForShard implements stageport.ShardSource.
-func (r *reader) ForShard(shard, keys int) stageport.ShardReader {
+// ForShard implements ShardSource.
+func (r *reader) ForShard(shard, keys int) ShardReader {
 	return &shardReader{cached: r, shard: shard, keys: keys}
 }
 

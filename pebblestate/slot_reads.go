@@ -1,43 +1,36 @@
 package pebblestate
 
-import (
-	"context"
-	"slices"
+import "context"
 
-	"github.com/tridentd/tridentd/internal/base/stageport"
+// Range holds the keys with From <= key < To. A nil bound means no limit.
+type Range struct{ From, To []byte }
+
+// Access says how the ranges of a SlotRead are read.
+type Access uint8
+
+const (
+	// Forward reads each range in key order.
+	Forward Access = iota
+	// Backward reads each range in descending order. It needs one shard of an index, and ranges with both bounds.
+	Backward
+	// Points reads the row whose key is From, and ignores To.
+	Points
 )
 
-// rangeReader is a Remote that can read many ranges with one request to each slot.
-type rangeReader interface {
-	ReadRanges(ctx context.Context, at Point, read stageport.SlotRead, yield func(Row) bool) error
+// SlotRead selects rows of a state that the slots of a cluster hold. They are returned range by range. Consecutive
+// ranges share their requests if they are disjoint and sorted in the direction of the read.
+type SlotRead struct {
+	State  string
+	Shard  int // or AllShards
+	Access Access
+	Ranges []Range
 }
 
-// readSlots passes some rows of a state that is InSlots to yield, which owns them, until it returns false.
-func readSlots(ctx context.Context, s *Snapshot, read stageport.SlotRead, yield func(key, value []byte) bool) error {
+// ReadSlots passes some rows of a state that is InSlots to yield, which owns them, until it returns false.
+func ReadSlots(ctx context.Context, s *Snapshot, read SlotRead, yield func(key, value []byte) bool) error {
 	if s.v.states[read.State] == nil {
 		return nil
 	}
 	r, at := s.remote(read.State)
-	if slots, ok := r.(rangeReader); ok {
-		return slots.ReadRanges(ctx, at, read, func(row Row) bool { return yield(row.Key, row.Value) })
-	}
-	if read.Access == stageport.Backward {
-		return s.v.placement.refuse("read", "they cannot be read from "+s.db.opts.Dir)
-	}
-	return scanEachRange(ctx, r, at, read, yield)
-}
-
-// scanEachRange reads forward from a Remote that has only the methods of that interface.
-func scanEachRange(ctx context.Context, r Remote, at Point, read stageport.SlotRead, yield func(key, value []byte) bool) error {
-	for _, keys := range read.Ranges {
-		if read.Access == stageport.Points {
-			keys.To = append(slices.Clip(keys.From), 0)
-		}
-		for row, err := range r.Scan(ctx, at, read.State, read.Shard, keys.From, keys.To) {
-			if err != nil || !yield(row.Key, row.Value) {
-				return err
-			}
-		}
-	}
-	return nil
+	return r.ReadRanges(ctx, at, read, func(row Row) bool { return yield(row.Key, row.Value) })
 }

@@ -117,6 +117,7 @@ func (s *Snapshot) scan(ctx context.Context, name string, from, to []byte, detac
 		if ahead != nil || m.reader != nil {
 			m.rowsAhead, m.bytesAhead = aheadMax/4, aheadBytes/4
 		}
+		defer m.detach() //nolint:errcheck // the caller has stopped, or has received an error
 		err := m.open()
 		for err == nil && len(m.cursors) > 0 {
 			var row Row
@@ -130,7 +131,6 @@ func (s *Snapshot) scan(ctx context.Context, name string, from, to []byte, detac
 				break
 			}
 			if !yield(row, nil) {
-				_ = m.detach() // the caller has what it wanted
 				return
 			}
 			m.advance()
@@ -165,18 +165,19 @@ func (s *Snapshot) ScanShard(ctx context.Context, name string, shard int, from, 
 			yield(Row{}, s.db.failedRead(err))
 			return
 		}
+		defer func() { // yield panics when effort.Meter cancels a batch
+			noteScan(s.db, t.prefix, it)
+			_ = it.Close() // it only repeats it.Error
+		}()
 		for it.First(); it.Valid(); it.Next() {
 			k := it.Key()[len(prefix):]
 			buf := append(append(make([]byte, 0, len(k)+len(it.Value())), k...), it.Value()...)
 			value, err := s.db.whole(s.v, t, buf[len(k):])
 			if !yield(Row{Key: buf[:len(k):len(k)], Value: value}, err) || err != nil {
-				noteScan(s.db, t.prefix, it)
-				_ = it.Close() // the caller has what it wanted
 				return
 			}
 		}
-		noteScan(s.db, t.prefix, it)
-		if err := s.db.closed(it, s.db.failedRead(it.Error())); err != nil {
+		if err := s.db.failedRead(it.Error()); err != nil {
 			yield(Row{}, err)
 		}
 	}
@@ -492,3 +493,6 @@ func (db *DB) localFingerprint(ctx context.Context) (uint64, error) {
 	}
 	return h.Sum64(), nil
 }
+
+// StoreOf returns the store of a snapshot.
+func StoreOf(s *Snapshot) *DB { return s.db }

@@ -44,14 +44,14 @@ var (
 // directory. It stays usable after the database is closed.
 func (db *DB) NewSpillFile() (*SpillFile, error) {
 	if db.hosting != nil {
-		return newFillFile(db)
+		return NewFillFile(db)
 	}
 	return newSpillFile(&db.opts)
 }
 
-// newFillFile is DB.NewSpillFile for work that runs concurrently with batches. It leaves more space, so that it fails
+// NewFillFile is DB.NewSpillFile for work that runs concurrently with batches. It leaves more space, so that it fails
 // before their commits do.
-func newFillFile(db *DB) (*SpillFile, error) {
+func NewFillFile(db *DB) (*SpillFile, error) {
 	o := db.rowStore().opts
 	o.MinFreeBytes *= 2
 	return newSpillFile(&o)

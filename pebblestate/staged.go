@@ -15,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/pebblestate/internal/cache"
+	"github.com/tridentd/tridentd/state"
 )
 
 // A staged store is a DB whose rows are in the Pebble database of another DB, its host, under state ids that belong to
@@ -24,7 +25,7 @@ import (
 // hosting connects a staged store to its host. DB.writing of the staged store guards it, and is taken before the host's.
 type hosting struct {
 	host    *DB
-	pause   func() error // see openStaged
+	pause   func() error // see OpenStaged
 	ids     []uint64     // the state ids that the host has reserved
 	written int64        // the bytes written to the host
 }
@@ -44,14 +45,21 @@ const (
 	pauseOperations = 1024
 )
 
-// openStaged returns an empty staged store, with a cache of the given size. It must be closed before its host. Closing
-// it deletes the rows of the states that migrateStaged has not taken. After a crash, DiscardStaged deletes them.
+// StagedState is a state of a staged store that its host takes over.
+type StagedState struct {
+	Store  *DB
+	Name   string       // the state's name in Store; if Store lacks it, the host gets an empty state
+	Schema state.Schema // the state's schema in the host
+}
+
+// OpenStaged returns an empty staged store, with a cache of the given size. It must be closed before its host. Closing
+// it deletes the rows of the states that MigrateStaged has not taken. After a crash, DiscardStaged deletes them.
 //
 // Its writes are not atomic, so it must be closed after any error. It cannot be copied or reopened.
 //
 // It calls pause regularly during a large write, without any lock of the host. pause may wait for the host's commits,
 // and must be safe for concurrent use. Its error ends the write.
-func openStaged(ctx context.Context, host *DB, cacheBytes int64, pause func() error) (*DB, error) {
+func OpenStaged(ctx context.Context, host *DB, cacheBytes int64, pause func() error) (*DB, error) {
 	db, err := Open(ctx, Options{
 		FS: vfs.NewMem(), Dir: "staged", Pipeline: host.Pipeline(), Shards: host.Shards(), CreateIfMissing: true,
 		CacheBytes: cacheBytes, MemTableBytes: stagedMemTableBytes, MinFreeBytes: -1,
@@ -275,7 +283,7 @@ func (h *hosting) discard() error {
 }
 
 // hostedTable returns the table under which the host will know a state of a staged store.
-func hostedTable(s *takenState) (*table, error) {
+func hostedTable(s *StagedState) (*table, error) {
 	s.Store.writing.Lock()
 	defer s.Store.writing.Unlock()
 	v, h := s.Store.current.Load(), s.Store.hosting

@@ -13,7 +13,7 @@ import (
 
 func mustStage(t *testing.T, host *DB) *DB {
 	t.Helper()
-	staged, err := openStaged(t.Context(), host, 1<<20, func() error { return nil })
+	staged, err := OpenStaged(t.Context(), host, 1<<20, func() error { return nil })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,8 +40,8 @@ func fillAndSwitch(t *testing.T, host *DB) model {
 	mustCommit(t, host, commitOf(2, setOf("b", 4, set("k", "2"))))
 	mustHold(t, staged, filled)
 	mustHold(t, host, model{"a": {"k": "old"}, "b": {"k": "2"}, "unused": {}})
-	taken := []takenState{{Store: staged, Name: "a", Schema: state.Schema{Name: "a"}}}
-	if err := migrateStaged(t.Context(), host, migrationOf(3), taken); err != nil {
+	taken := []StagedState{{Store: staged, Name: "a", Schema: state.Schema{Name: "a"}}}
+	if err := MigrateStaged(t.Context(), host, migrationOf(3), taken); err != nil {
 		t.Fatal(err)
 	}
 	mustClose(t, staged)
@@ -83,7 +83,7 @@ func TestAHostCommitsInThePausesOfALargeStagedWrite(t *testing.T) {
 			commitInHost := sync.OnceValue(func() error {
 				return host.Commit(t.Context(), []Commit{commitOf(1, setOf("b", 4, set("k", "1")))})
 			})
-			staged, err := openStaged(t.Context(), host, 1<<20, commitInHost)
+			staged, err := OpenStaged(t.Context(), host, 1<<20, commitInHost)
 			if err != nil {
 				t.Fatal(err)
 			}

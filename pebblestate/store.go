@@ -116,12 +116,11 @@ func (s store) Admit(ctx context.Context, positions []batch.Position) error {
 }
 
 func (s store) Record(ctx context.Context, e txstate.Entry) error {
-	return s.db.RecordWithInput(ctx, e, nil)
+	return RecordWithInput(ctx, s.db, e, nil)
 }
 
-// RecordWithInput is txstate.Store.Record for a batch with kept input, whose segments it stores in the same write. It is
-// for this module's own use.
-func (db *DB) RecordWithInput(ctx context.Context, e txstate.Entry, input []Input) error {
+// RecordWithInput is txstate.Store.Record for a batch with kept input, whose segments it stores in the same write.
+func RecordWithInput(ctx context.Context, db *DB, e txstate.Entry, input []Input) error {
 	return store{db}.write(ctx, func(w *writer) (func(), error) {
 		rec := &db.rec
 		w.txid = e.Txid
@@ -152,8 +151,8 @@ func (db *DB) ForgetRecorded(ctx context.Context) error {
 }
 
 // ReplaceRecorded atomically makes e the only batch that is recorded but not committed. The caller must have checked
-// that no external system holds output of the later ones. It is for this module's own use.
-func (db *DB) ReplaceRecorded(ctx context.Context, e txstate.Entry) error {
+// that no external system holds output of the later ones.
+func ReplaceRecorded(ctx context.Context, db *DB, e txstate.Entry) error {
 	return store{db}.write(ctx, func(w *writer) (func(), error) {
 		rec := &db.rec
 		w.txid = e.Txid
@@ -213,6 +212,7 @@ func (s store) Entries(ctx context.Context, from, to batch.Txid) iter.Seq2[txsta
 			yield(txstate.Entry{}, s.db.failedRead(err))
 			return
 		}
+		defer it.Close() //nolint:errcheck // it only repeats it.Error
 		for it.First(); it.Valid(); it.Next() {
 			e, err := decodeEntry(it.Value())
 			if err == nil && !bytes.Equal(it.Key(), txidKey(kindLedger, e.Txid)) {
@@ -224,11 +224,10 @@ func (s store) Entries(ctx context.Context, from, to batch.Txid) iter.Seq2[txsta
 				err = ctx.Err()
 			}
 			if !yield(e, err) || err != nil {
-				_ = it.Close() // the caller has stopped iterating, or has received the error
 				return
 			}
 		}
-		if err := s.db.closed(it, nil); err != nil {
+		if err := s.db.failedRead(it.Error()); err != nil {
 			yield(txstate.Entry{}, err)
 		}
 	}

@@ -51,9 +51,9 @@ func TestACommitFreesSpilledWritesUnlessTheyHaveAnotherReader(t *testing.T) {
 		"none":         func(*DB, *Commit) {},
 		"the caller":   func(_ *DB, c *Commit) { c.Sets[0].Spilled.(*spill.Writes).Disposable = false },
 		"kept changes": func(_ *DB, c *Commit) { c.Keep = true },
-		"none yet":     func(db *DB, _ *Commit) { newWatch(db) },
+		"none yet":     func(db *DB, _ *Commit) { NewWatch(db) },
 		"a watch": func(db *DB, _ *Commit) {
-			snap, err := newWatch(db).Advance(func(*state.WriteSet) {})
+			snap, err := NewWatch(db).Advance(func(*state.WriteSet) {})
 			if err == nil {
 				err = snap.Close()
 			}

@@ -3,21 +3,21 @@ package pebblestate
 import (
 	"slices"
 
-	"github.com/tridentd/tridentd/internal/base/stageport"
 	"github.com/tridentd/tridentd/state"
 )
 
-// writeWatch reports the writes that separate successive snapshots of a database.
-type writeWatch struct {
+// Watch reports the writes that separate successive snapshots of a database.
+type Watch struct {
 	db      *DB
 	written func(*state.WriteSet) // guarded by db.writing
 }
 
-// newWatch returns a watch that reports nothing until Advance is called. It must be closed.
-func newWatch(db *DB) stageport.Watch[*Snapshot] { return &writeWatch{db: db} }
+// NewWatch returns a watch that reports nothing until Advance is called. It must be closed.
+func NewWatch(db *DB) *Watch { return &Watch{db: db} }
 
-// Advance implements stageport.Watch.
-func (w *writeWatch) Advance(written func(*state.WriteSet)) (*Snapshot, error) {
+// Advance returns a snapshot. Each later commit calls written with its write sets, in place of the function of the
+// previous call. Commits wait for written, which must not retain its argument or write to the store.
+func (w *Watch) Advance(written func(*state.WriteSet)) (*Snapshot, error) {
 	w.db.writing.Lock()
 	defer w.db.writing.Unlock()
 	if !slices.Contains(w.db.watches, w) { // until now, commits could free their spilled writes early
@@ -28,8 +28,8 @@ func (w *writeWatch) Advance(written func(*state.WriteSet)) (*Snapshot, error) {
 }
 
 // Close ends the reports.
-func (w *writeWatch) Close() {
+func (w *Watch) Close() {
 	w.db.writing.Lock()
 	defer w.db.writing.Unlock()
-	w.db.watches = slices.DeleteFunc(w.db.watches, func(other *writeWatch) bool { return other == w })
+	w.db.watches = slices.DeleteFunc(w.db.watches, func(other *Watch) bool { return other == w })
 }

@@ -12,9 +12,9 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/replay"
 )
@@ -30,12 +30,12 @@ func (quiet) Fatalf(format string, args ...any) { panic(fmt.Sprintf(format, args
 type merged struct{ value []byte }
 
 func (m *merged) MergeNewer(value []byte) (err error) {
-	m.value, err = agg.Merge(nil, m.value, value)
+	m.value, err = aggcell.Merge(nil, m.value, value)
 	return err
 }
 
 func (m *merged) MergeOlder(value []byte) (err error) {
-	m.value, err = agg.Merge(nil, value, m.value)
+	m.value, err = aggcell.Merge(nil, value, m.value)
 	return err
 }
 

@@ -19,14 +19,14 @@ import (
 func Input(
 	ctx context.Context, p *engine.Pipeline, o Options, yield func(p batch.Partition, r *batch.Record) error,
 ) error {
-	pl, err := planOf(p)
+	pl, err := p.Plan()
 	if err != nil {
 		return err
 	}
 	return replay.Input(ctx, pl, replay.Options(o), yield)
 }
 
-// Value is one column of a row. Its methods that are not listed here are for this module's own use.
+// Value is one column of a row. Only the members listed here are supported.
 //
 //	String() string  the value as queries print it; "null" for null
 //	IsNull() bool
@@ -64,7 +64,7 @@ type Written = replay.Written
 // Writes calls yield with the writes of batch o.To, ordered by state and key. It reads the kept changes, or else reruns
 // the batches up to o.To as Verify does. It does nothing for an entry that NoBatch names.
 func Writes(ctx context.Context, p *engine.Pipeline, o Options, yield func(Write) error) (Written, error) {
-	pl, err := planOf(p)
+	pl, err := p.Plan()
 	if err != nil {
 		return Written{}, err
 	}
@@ -100,7 +100,7 @@ type Traced = replay.Traced
 func Trace(
 	ctx context.Context, p *engine.Pipeline, o Options, name string, key []byte, yield func(RowStep),
 ) (Traced, error) {
-	pl, err := planOf(p)
+	pl, err := p.Plan()
 	if err != nil {
 		return Traced{From: 1}, err
 	}

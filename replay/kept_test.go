@@ -14,8 +14,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/replay"
 )
 
@@ -44,12 +44,12 @@ func (w *world) raw(data string) *pebble.DB {
 type cells struct{ acc []byte }
 
 func (c *cells) MergeNewer(value []byte) (err error) {
-	c.acc, err = agg.Merge(nil, c.acc, value)
+	c.acc, err = aggcell.Merge(nil, c.acc, value)
 	return err
 }
 
 func (c *cells) MergeOlder(value []byte) (err error) {
-	c.acc, err = agg.Merge(nil, value, c.acc)
+	c.acc, err = aggcell.Merge(nil, value, c.acc)
 	return err
 }
 

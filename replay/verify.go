@@ -8,8 +8,6 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
@@ -65,13 +63,8 @@ type Report struct {
 	States bool
 	// Kept counts the batches whose kept changes were compared individually.
 	Kept int64
-	// Reworded counts the compared batches that were recorded under [txstate.SemanticsInitial] and whose digests of
-	// rejected rows or dead letters could not be reproduced. Those digests cover step labels and error messages, which
-	// may have been reworded since. Their rejected rows were compared without that text, and their dead letters by count.
-	Reworded int64
-	// Adopted counts the compared batches that were recorded with operators that have been replaced since. Their input
-	// and the states that can be queried were compared. The digests of operators' private states and of sinks, and with
-	// them the chain, were taken from the ledger.
+	// Adopted counts the batches of semantics versions 1 and 2, whose digests this release cannot compute. Only their
+	// input and their counts were compared. Their digests, and with them the chain, were taken from the ledger.
 	Adopted int64
 	// KeptOutputs counts the compared batches for which a sink has kept the output of an earlier attempt (see
 	// admin.KeepOutput). That sink's digest was taken from the ledger. LastKeptOutput is the last of these batches.
@@ -123,7 +116,7 @@ type PlanChange = replay.PlanChange
 // Verify reruns the batches up to o.To and compares them with the ledger. It returns a *Different for the first batch
 // that differs, or another error if it cannot compare.
 func Verify(ctx context.Context, p *engine.Pipeline, o Options) (Report, error) {
-	pl, err := planOf(p)
+	pl, err := p.Plan()
 	if err != nil {
 		return Report{}, err
 	}
@@ -153,11 +146,9 @@ type Refilling struct {
 //
 // Removed sources are skipped, and no batch reads sources that were added.
 func Refill(ctx context.Context, p *engine.Pipeline, o Options, how Refilling) error {
-	pl, err := planOf(p)
+	pl, err := p.Plan()
 	if err != nil {
 		return err
 	}
 	return replay.Fill(ctx, pl, replay.Options(o), replay.Filling(how))
 }
-
-func planOf(p *engine.Pipeline) (*plan.Plan, error) { return released.Unwrap(p.Plan()) }

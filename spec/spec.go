@@ -9,7 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/sql"
 	"github.com/tridentd/tridentd/internal/lang/starter"
 	"github.com/tridentd/tridentd/internal/lang/yaml"
-	"github.com/tridentd/tridentd/internal/plan/released"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // Options configure how a pipeline file is read.
@@ -69,9 +69,11 @@ func (p *Pipeline) Dir() string { return p.checked.Dir() }
 // Notes returns remarks about the pipeline that are not errors.
 func (p *Pipeline) Notes() []string { return p.checked.Notes() }
 
-// Plan compiles the pipeline into a new plan, which is for this module's own use. engine.Pipeline.Plan lists the
-// members that other programs may read.
-func (p *Pipeline) Plan() (*released.Plan, error) { return p.checked.Plan() }
+// Plan is the same type as engine.Plan. Only the members listed there are supported.
+type Plan = plan.Plan
+
+// Plan compiles the pipeline into a new plan.
+func (p *Pipeline) Plan() (*Plan, error) { return p.checked.Plan() }
 
 // Reference returns the reference page for pipeline files, including all registered connectors.
 func Reference() []byte { return yaml.Reference() }

@@ -87,7 +87,7 @@ type Op uint8
 
 const (
 	Set    Op = iota // the value is replaced
-	Merge            // the value is a delta, merged by agg.Merge
+	Merge            // the value is a delta, merged by aggcell.Merge
 	Delete           // the key is removed
 )
 

@@ -7,8 +7,7 @@ import (
 )
 
 // Semantics is the version of the rules by which a batch was computed and digested. A release raises it when it
-// changes what existing batches would produce. Replays, and batches that are recorded but not committed, follow the
-// version in their ledger entry.
+// changes what existing batches would produce. Every batch is computed under the current version, also in a replay.
 type Semantics uint32
 
 const (
@@ -32,9 +31,11 @@ const (
 	Semantics8 Semantics = 8
 	// Semantics9 includes the corrections that docs/internals/format.md lists for version 9.
 	Semantics9 Semantics = 9
+	// Semantics10 is the first version under which no state keeps an earlier meaning.
+	Semantics10 Semantics = 10
 
 	// CurrentSemantics is the version of new batches. Its value grows from release to release.
-	CurrentSemantics = Semantics9
+	CurrentSemantics = Semantics10
 )
 
 // SemanticsOf returns the version of a committed entry, or CurrentSemantics if the store does not hold that entry.

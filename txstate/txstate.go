@@ -139,8 +139,8 @@ type Entry struct {
 	Semantics Semantics
 	// Refusals are the rows that databases did not accept, by destination. Counts and digests include their effect.
 	Refusals []Refusal
-	// Corrected names the corrections under which a later release finished the batch, or a batch recorded just before it.
-	// Sinks then has the chains of the rows that the earlier release computed.
+	// Corrected is set if an earlier release recorded the batch and a later one finished it. It names the later rules, such
+	// as "semantics-10". Sinks then has the chains of the rows that the earlier release computed.
 	Corrected []string
 	// HeldSinks names the sinks whose changes the batch stored instead of writing them, sorted. The next batch that
 	// does not hold a sink writes its net changes.

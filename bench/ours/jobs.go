@@ -14,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/connect/kafka"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/value"
 )
 
@@ -149,7 +150,7 @@ func (f *flags) dump(ctx context.Context, p *engine.Pipeline) error {
 		if err != nil {
 			return err
 		}
-		vs, err := agg.Results(nil, row.Value)
+		vs, err := aggcell.Results(nil, row.Value)
 		if err != nil {
 			return err
 		}

@@ -7,7 +7,6 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/internal/base/jsontag"
-	"github.com/tridentd/tridentd/sink"
 )
 
 // StdJSON writes values as encoding/json marshals them. The record's key is text: a string or []byte unchanged, the
@@ -28,16 +27,4 @@ func (t Target[T]) Warnings() []string {
 		return nil
 	}
 	return jsontag.Disagreements(reflect.TypeFor[T]())
-}
-
-// InitialEncoder returns Encode as it was in the first release, where [JSON] also wrote fields tagged json:"-". The
-// engine uses it to reproduce the batches that release recorded.
-func (t Target[T]) InitialEncoder() func(T, *sink.Record) error {
-	if enc, err := codec.EncodeRow[T](); err == nil && t.form == "json" {
-		t.encode = func(v T, r *sink.Record) (err error) {
-			r.Value, err = enc(nil, v)
-			return err
-		}
-	}
-	return t.Encode
 }

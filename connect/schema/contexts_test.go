@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/format/schemacodec"
 	"github.com/tridentd/tridentd/internal/format/schemaid"
 )
 
@@ -89,11 +90,11 @@ func (c *contextual) read(t *testing.T, l *schemaid.Lookups) (field string, err 
 		cache.SetLookups(l)
 		record := &batch.Record{Value: AppendID(nil, 1)}
 		return cache.Get(record, record.Value, func(ctx context.Context, tag []byte) (string, bool) {
-			s, failure := r.AvroOf(ctx, tag)
+			s, failure := lookups{r}.AvroOf(ctx, tag)
 			err = failure
 			switch {
 			case err != nil:
-				return "", Lasts(err)
+				return "", schemacodec.Lasts(err)
 			case s.Has("order"):
 				return "order", true
 			}
@@ -229,7 +230,7 @@ func TestAURLThatNamesAContextIsTrusted(t *testing.T) {
 		})
 		r.cfg.URLs[0] += prefix
 		l := newRange()
-		_, err := r.Avro(schemaid.Request{Lookups: l}.NewContext(t.Context()), 1)
+		_, err := r.avroNumbered(schemaid.Request{Lookups: l}.NewContext(t.Context()), 1)
 		if err != nil || l.Unknown() != "" {
 			t.Errorf("%s: %v, and the ledger gets %q", name, err, l.Unknown())
 		}

@@ -7,7 +7,8 @@ import (
 
 	"github.com/twmb/avro"
 
-	"github.com/tridentd/tridentd/internal/format/plantext"
+	"github.com/tridentd/tridentd/internal/base/safetext"
+	"github.com/tridentd/tridentd/internal/change/plantext"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
 	"github.com/tridentd/tridentd/internal/format/schemaid"
 )
@@ -25,7 +26,7 @@ func Avro[T any](text string) Format[T] {
 		return Format[T]{err: fmt.Errorf("invalid Avro schema: %w", err)}
 	}
 	return Format[T]{
-		form: &avroForm[T]{schema: s, text: schemacodec.PlainText(text)},
+		form: &avroForm[T]{schema: s, text: safetext.Decode(text)},
 		text: plantext.Avro(describeSchema[T](s.String())),
 	}
 }
@@ -49,9 +50,9 @@ func (a *avroForm[T]) reader(header []string) (read[T], error) {
 }
 
 func (a *avroForm[T]) readerOf(ctx context.Context, r *Registry, tag []byte) (_ reader[T], lasts bool) {
-	writer, err := r.AvroOf(ctx, tag)
+	writer, err := lookups{r}.AvroOf(ctx, tag)
 	if err != nil {
-		return reader[T]{err: err}, Lasts(err)
+		return reader[T]{err: err}, schemacodec.Lasts(err)
 	}
 	decode, err := a.resolve(writer)
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/dynamicpb"
 
+	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
 )
 
@@ -24,7 +25,7 @@ func Protobuf[M proto.Message](text string) Format[M] {
 	case nil, *dynamicpb.Message:
 		return Format[M]{err: fmt.Errorf("%s does not identify a message: use a generated type", reflect.TypeFor[M]())}
 	}
-	p := protoForm[M]{typ: none.ProtoReflect().Type(), text: schemacodec.PlainText(text)}
+	p := protoForm[M]{typ: none.ProtoReflect().Type(), text: safetext.Decode(text)}
 	return Format[M]{form: p, text: "protobuf schema " + describeSchema[M](p.String())}
 }
 
@@ -45,7 +46,7 @@ func (protoForm[M]) indexed() bool { return true }
 func (p protoForm[M]) reader([]string) (read[M], error) { return p.decode, nil }
 
 func (p protoForm[M]) readerOf(ctx context.Context, r *Registry, tag []byte) (_ reader[M], lasts bool) {
-	lasts, err := r.Expect(ctx, tag, schemacodec.ProtoMessageOf(p.typ.Descriptor()))
+	lasts, err := lookups{r}.Expect(ctx, tag, schemacodec.ProtoMessageOf(p.typ.Descriptor()))
 	return reader[M]{p.decode, err}, lasts
 }
 

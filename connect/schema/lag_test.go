@@ -63,7 +63,7 @@ func registryOf(t *testing.T, replicas ...*replica) *Registry {
 // timed looks up an ID, and returns how long that has taken.
 func timed(ctx context.Context, r *Registry, id int) (time.Duration, error) {
 	began := time.Now()
-	_, err := r.Avro(ctx, id)
+	_, err := r.avroNumbered(ctx, id)
 	return time.Since(began), err
 }
 
@@ -73,7 +73,7 @@ func TestALateSchemaIsWaitedFor(t *testing.T) {
 		r := registryOf(t, p)
 		for id, name := range []string{"0", "1", "2", "3", "4"} { // a wait that succeeds does not shorten the next
 			p.learn(name, 9*time.Second)
-			if _, err := r.Avro(t.Context(), id); err != nil {
+			if _, err := r.avroNumbered(t.Context(), id); err != nil {
 				t.Errorf("schema %d: %v", id, err)
 			}
 		}
@@ -105,7 +105,7 @@ func TestAnUnknownIDIsWaitedForOnce(t *testing.T) {
 		}
 		p.learn("7", 0)
 		time.Sleep(askAgainAfter)
-		if _, err := r.Avro(t.Context(), 7); err != nil {
+		if _, err := r.avroNumbered(t.Context(), 7); err != nil {
 			t.Errorf("after it was registered: %v", err)
 		}
 	})
@@ -118,7 +118,7 @@ func TestArbitraryIDsNeitherStallNorCostALateSchema(t *testing.T) {
 		random := rand.New(rand.NewPCG(1, 2))
 		began := time.Now()
 		for range 3 * maxUnknown {
-			if _, err := r.Avro(t.Context(), 2*idsAhead+random.IntN(1<<31)); !errors.Is(err, ErrUnknown) {
+			if _, err := r.avroNumbered(t.Context(), 2*idsAhead+random.IntN(1<<31)); !errors.Is(err, ErrUnknown) {
 				t.Fatal(err)
 			}
 		}
@@ -126,7 +126,7 @@ func TestArbitraryIDsNeitherStallNorCostALateSchema(t *testing.T) {
 			t.Errorf("they have waited %v, and %d are remembered", took, len(r.lag.unknown))
 		}
 		p.learn("12", 9*time.Second)
-		if _, err := r.Avro(t.Context(), 12); err != nil {
+		if _, err := r.avroNumbered(t.Context(), 12); err != nil {
 			t.Errorf("a late schema: %v", err)
 		}
 	})
@@ -156,7 +156,7 @@ func knowingID1(t *testing.T, p *replica) *Registry {
 	t.Helper()
 	r := registryOf(t, p)
 	p.learn("1", 0)
-	if _, err := r.Avro(t.Context(), 1); err != nil {
+	if _, err := r.avroNumbered(t.Context(), 1); err != nil {
 		t.Fatal(err)
 	}
 	return r
@@ -175,12 +175,12 @@ func TestPlausibleIDsDoNotCostALateSchema(t *testing.T) {
 				p := new(replica)
 				r := knowingID1(t, p)
 				for i := range c.arbitrary {
-					if _, err := r.Avro(t.Context(), 777+i); !errors.Is(err, ErrUnknown) {
+					if _, err := r.avroNumbered(t.Context(), 777+i); !errors.Is(err, ErrUnknown) {
 						t.Fatal(err)
 					}
 				}
 				p.learn(strconv.Itoa(c.id), c.late)
-				if _, err := r.Avro(t.Context(), c.id); err != nil {
+				if _, err := r.avroNumbered(t.Context(), c.id); err != nil {
 					t.Error(err)
 				}
 			})

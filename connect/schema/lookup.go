@@ -16,41 +16,22 @@ import (
 )
 
 // ErrUnknown reports that the registry has no schema with an ID.
-var ErrUnknown = errors.New("the registry doesn't know the schema")
+var ErrUnknown = schemacodec.ErrUnknown
 
 // AskTimeout bounds the time to fetch a schema with all that it refers to.
 const AskTimeout = 30 * time.Second
 
 func errUnknown(id schemaid.ID) error { return fmt.Errorf("schema %s: %w", id, ErrUnknown) }
 
-// Lasts reports whether the result of a schema lookup can be cached indefinitely. err is the lookup's error, and may be
-// nil.
-func Lasts(err error) bool {
-	_, failed := errors.AsType[*batch.Error](err)
-	return !failed && !errors.Is(err, ErrUnknown)
-}
+// lookups implements schemacodec.Lookups.
+type lookups struct{ *Registry }
 
-// Avro returns the Avro schema with an ID. An error that is not a *batch.Error makes the record a bad record. It is for
-// this module's own use.
-func (r *Registry) Avro(ctx context.Context, id int) (*schemacodec.AvroSchema, error) {
-	return r.avroByID(ctx, schemaid.ID{Number: id})
-}
-
-// Proto is like Avro for a .proto file. It is for this module's own use.
-func (r *Registry) Proto(ctx context.Context, id int) (*schemacodec.ProtoFile, error) {
-	return r.protoByID(ctx, schemaid.ID{Number: id})
-}
-
-// AvroOf is like Avro for the tag of a record: its schema ID as it is encoded in the prefix or the header. It is for
-// this module's own use.
-func (r *Registry) AvroOf(ctx context.Context, tag []byte) (*schemacodec.AvroSchema, error) {
+func (r lookups) AvroOf(ctx context.Context, tag []byte) (*schemacodec.AvroSchema, error) {
 	id, _ := schemaid.ParseTag(tag)
 	return r.avroByID(ctx, id)
 }
 
-// MessageOf returns the Protobuf message to decode a record as. tag is the record's encoded schema ID and message
-// index. It is for this module's own use.
-func (r *Registry) MessageOf(ctx context.Context, tag []byte) (*schemacodec.ProtoMessage, error) {
+func (r lookups) MessageOf(ctx context.Context, tag []byte) (*schemacodec.ProtoMessage, error) {
 	id, index := schemaid.ParseTag(tag)
 	file, err := r.protoByID(ctx, id)
 	if err != nil {
@@ -63,21 +44,14 @@ func (r *Registry) MessageOf(ctx context.Context, tag []byte) (*schemacodec.Prot
 	return m, nil
 }
 
-// Expect returns an error if the records with a tag are not a version of the Protobuf message want. The encoding does
-// not reveal that: a Refund decodes as an Order. lasts reports whether the result can be kept indefinitely.
-//
-// If the registry does not know the ID, Expect compares only the message index, so that records stay readable after
-// their schema is deleted. That result must not be cached, because the registry may only be lagging.
-//
-// Expect is for this module's own use.
-func (r *Registry) Expect(ctx context.Context, tag []byte, want *schemacodec.ProtoMessage) (lasts bool, err error) {
+func (r lookups) Expect(ctx context.Context, tag []byte, want *schemacodec.ProtoMessage) (lasts bool, err error) {
 	m, err := r.MessageOf(ctx, tag)
 	_, index := schemaid.ParseTag(tag)
 	switch {
 	case errors.Is(err, ErrUnknown) && slices.Equal(index, want.Index()):
 		return false, nil
 	case err != nil || m.Is(want):
-		return Lasts(err), err
+		return schemacodec.Lasts(err), err
 	}
 	return true, batch.WithRemedy(fmt.Errorf("the record is a %s, not a %s", m.Name(), want.Name()),
 		"skip bad records if the topic has several message types, or decode by the registry alone to read them all")
@@ -136,7 +110,7 @@ func (r *Registry) lookUp(ctx context.Context, id schemaid.ID, typ sr.SchemaType
 			"check the registry's URL, or import the schema again under its ID")
 	case unknown:
 		request.NoteUnknown(id)
-	case Lasts(e.err) && e.typ != typ:
+	case schemacodec.Lasts(e.err) && e.typ != typ:
 		return entry{err: fmt.Errorf("schema %s is of type %s, not %s", id, e.typ, format)}
 	}
 	return e
@@ -182,7 +156,7 @@ func (r *Registry) attempt(ctx context.Context, key schemaKey, waits bool) (e en
 		}
 		return e, timeLeft
 	}
-	if Lasts(e.err) {
+	if schemacodec.Lasts(e.err) {
 		r.schemas[key] = e
 		r.lag.found(key)
 	}

@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,6 +11,8 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/connect/schema/schematest"
+	"github.com/tridentd/tridentd/internal/format/schemacodec"
+	"github.com/tridentd/tridentd/internal/format/schemaid"
 )
 
 func TestSoftDeletedReferencesAreFollowed(t *testing.T) {
@@ -17,7 +20,7 @@ func TestSoftDeletedReferencesAreFollowed(t *testing.T) {
 	server.Add("part", "AVRO", `{"type":"record","name":"my-shop.Part","fields":[{"name":"n","type":"int","default":null}]}`)
 	id := server.Add("events", "AVRO", `["null","my-shop.Part"]`, schematest.Reference{Name: "my-shop.Part", Subject: "part", Version: 1})
 	server.Delete("part")
-	if s, err := newRegistry(t, server.URL).Avro(t.Context(), id); err != nil || !s.Has("n") {
+	if s, err := newRegistry(t, server.URL).avroNumbered(t.Context(), id); err != nil || !s.Has("n") {
 		t.Errorf("%v, %v", s, err)
 	}
 }
@@ -50,14 +53,18 @@ func TestATokenFileIsReadForEachRequest(t *testing.T) {
 		next string
 		code batch.Code
 	}{{"old\n", batch.CodeConfiguration}, {"new\n", batch.CodeUnauthorized}} {
-		if _, err := r.Avro(t.Context(), id); batch.CodeOf(err) != c.code {
+		if _, err := r.avroNumbered(t.Context(), id); batch.CodeOf(err) != c.code {
 			t.Errorf("before the token is %q: %v", c.next, err)
 		}
 		if err := os.WriteFile(path, []byte(c.next), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if _, err := r.Avro(t.Context(), id); err != nil {
+	if _, err := r.avroNumbered(t.Context(), id); err != nil {
 		t.Error(err)
 	}
+}
+
+func (r *Registry) avroNumbered(ctx context.Context, id int) (*schemacodec.AvroSchema, error) {
+	return r.avroByID(ctx, schemaid.ID{Number: id})
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/unexported"
 )
 
 // Config has the address of a registry and the credentials for it.
@@ -56,6 +57,8 @@ const maxAnswer = 16 << 20
 
 // Registry is a caching client of a schema registry. It is safe for concurrent use.
 type Registry struct {
+	forDecoders
+
 	cfg Config
 
 	mu      sync.Mutex
@@ -64,6 +67,9 @@ type Registry struct {
 	schemas map[schemaKey]entry
 	lag     lag
 }
+
+// forDecoders holds the lookups of a Registry, for schemacodec.LookupsOf.
+type forDecoders = unexported.Field
 
 // New validates the settings of a registry. It does no I/O.
 func New(cfg Config) (*Registry, error) {
@@ -100,7 +106,9 @@ func New(cfg Config) (*Registry, error) {
 	if cfg.Timeout == 0 {
 		cfg.Timeout = defaultTimeout
 	}
-	return &Registry{cfg: cfg, schemas: map[schemaKey]entry{}, lag: newLag(cmp.Or(cfg.MaxLag, defaultMaxLag))}, nil
+	r := &Registry{cfg: cfg, schemas: map[schemaKey]entry{}, lag: newLag(cmp.Or(cfg.MaxLag, defaultMaxLag))}
+	r.forDecoders = unexported.New(lookups{r})
+	return r, nil
 }
 
 func redacted(raw string) string {

@@ -21,7 +21,7 @@ func TestTheNextURLIsTriedWhileOneIsUnavailable(t *testing.T) {
 		down.Fail(status)
 		id := up.Add("s", "AVRO", avroText)
 		for name, use := range map[string]func(*Registry) bool{
-			"a lookup": func(r *Registry) bool { _, err := r.Avro(t.Context(), id); return err == nil },
+			"a lookup": func(r *Registry) bool { _, err := r.avroNumbered(t.Context(), id); return err == nil },
 			"a sink": func(r *Registry) bool {
 				_, err := r.AvroSubject("s", avroText, true).Head(t.Context())
 				return err == nil
@@ -51,7 +51,7 @@ func TestAPasswordFileIsReadForEachRequest(t *testing.T) {
 		if err := os.WriteFile(path, []byte(password+"\n"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := r.Avro(t.Context(), server.Add("s", "AVRO", avroText)); err != nil {
+		if _, err := r.avroNumbered(t.Context(), server.Add("s", "AVRO", avroText)); err != nil {
 			t.Errorf("with the password %s: %v", password, err)
 		}
 	}
@@ -103,7 +103,7 @@ func TestASchemaIsFoundInTheContextOfItsSubject(t *testing.T) {
 		{"denied", false, "default"},
 	} {
 		request := schemaid.Request{Lookups: &schemaid.Lookups{Topic: c.topic}, OfKey: c.ofKey}
-		if s, err := r.Avro(request.NewContext(t.Context()), 1); err != nil || !s.Has(c.want) {
+		if s, err := r.avroNumbered(request.NewContext(t.Context()), 1); err != nil || !s.Has(c.want) {
 			t.Errorf("%+v: %v, %v", c, s, err)
 		}
 	}

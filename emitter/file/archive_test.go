@@ -16,7 +16,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/internal/base/statuslog"
+	"github.com/tridentd/tridentd/internal/base/logging"
 	"github.com/tridentd/tridentd/internal/client/archive"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -300,7 +300,7 @@ func TestOverwriteOfArchivedFilesGetsAWarning(t *testing.T) {
 			var warnings atomic.Int32
 			start := func() *run {
 				em := open(t, d.dir, emitter.Lines, "t")
-				em.log = statuslog.Attach(em.log, func(statuslog.Warning) { warnings.Add(1) })
+				em.log = logging.Attach(em.log, func(logging.Warning) { warnings.Add(1) })
 				r, err := a.begin(t, em, saved)
 				d.must(err)
 				return r

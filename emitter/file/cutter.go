@@ -103,10 +103,7 @@ func (c *cutter) attachAt(ctx context.Context, fp fingerprint) error {
 		return err
 	}
 	if !c.fixed {
-		c.form.dialect = dialect{revision: c.form.revision}
-		if c.detects() {
-			c.form.encoding = detectEncoding(s.head)
-		}
+		c.form.dialect = dialect{revision: c.form.revision, encoding: c.encodingOf(s.head)}
 		c.form.dialect = c.form.with(c.Source)
 	}
 	s.decode(c.form.encoding)

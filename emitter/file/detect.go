@@ -48,6 +48,9 @@ func (c *cutter) detect(whole bool) error {
 	if what, remedy := foreignFormat(sample); what != "" {
 		return misconfigured(fmt.Errorf("the file is %s, not text", what), remedy)
 	}
+	if err := c.checkEncoding(sample); err != nil {
+		return err
+	}
 	sample = bytes.TrimPrefix(sample, byteOrderMark)
 	var d dialect
 	if c.csv {

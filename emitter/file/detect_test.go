@@ -163,7 +163,7 @@ func TestCSVAsItIsSavedGivesTheSameRows(t *testing.T) {
 		{"\n" + with("19.5\n", "19.5\n,,\n  \n") + ",,\n,,", ""},
 		{inUTF16("\ufeff"+clean, false), "encoding: utf-16le"},
 		{inUTF16("\ufeff"+clean, true), "encoding: utf-16be"},
-		{inUTF16(clean, false), "encoding: utf-16le"},
+		{inUTF32("\ufeff" + clean), "encoding: utf-32le"},
 		{compress("gzip", inUTF16("\ufeff"+clean, false)), "compression: gzip, encoding: utf-16le"},
 		{compress("zstd", clean), "compression: zstd"},
 		{compress("lz4", clean), "compression: lz4"},
@@ -253,6 +253,8 @@ func TestUnreadableFilesNameTheRemedy(t *testing.T) {
 	for text, want := range map[string][]string{
 		"a;b|c\n1;2|3\n":                    {"f line 1", "ambiguous", "set separator"},
 		"Title\na,b\nx,y\nz,w\n":            {"f line 2", "ambiguous", "header_line: 2"},
+		inUTF16("a,b\n1,2\n", false):        {"not UTF-8", "encoding: utf-16le"},
+		inUTF16("a,b\n1,2\n", true):         {"not UTF-8", "name its encoding"},
 		"PK\x03\x04rest":                    {"Excel", "save"},
 		inUTF16("\ufeffa\n1", false) + "x":  {"middle of a character"},
 		strings.Repeat("a,", 1<<16) + "a\n": {"f line 1", "65536 columns"},

@@ -59,12 +59,9 @@ func splitColumns(text string) (names []string) {
 	return names
 }
 
-// with returns the dialect, overridden by the explicit settings of a source.
+// with returns the dialect, overridden by the explicit settings of a source. For the encoding, see encodingOf.
 func (d dialect) with(s Source) dialect {
 	f := s.format
-	if f.Encoding != "" {
-		d.encoding = canonicalEncoding(f.Encoding, d.encoding)
-	}
 	if f.LineEnd != "" {
 		d.cr = f.LineEnd == "cr"
 	}

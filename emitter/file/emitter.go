@@ -15,7 +15,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/internal/base/linger"
+	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/internal/client/archive"
 	"github.com/tridentd/tridentd/internal/client/ownoutput"
 )
@@ -85,7 +85,7 @@ type Emitter struct {
 	replaying bool
 
 	cursors cursors
-	filling linger.Timer
+	filling delay.Linger
 }
 
 var (

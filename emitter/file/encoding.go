@@ -3,42 +3,30 @@ package file
 import (
 	"bytes"
 	"errors"
+	"slices"
 	"strings"
 
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/htmlindex"
 	"golang.org/x/text/encoding/ianaindex"
-	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/encoding/unicode/utf32"
 	"golang.org/x/text/transform"
+
+	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
-// encodingNamed returns the encoding with a name, which is nil for UTF-8. A byte order mark is decoded like any other
-// character.
-func encodingNamed(name string) (enc encoding.Encoding, ok bool) {
-	name = canonicalEncoding(name, "")
-	switch name {
-	case "":
-		return nil, true
-	case "utf-16le":
-		return unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM), true
-	case "utf-16be":
-		return unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM), true
-	case "utf-32le":
-		return utf32.UTF32(utf32.LittleEndian, utf32.IgnoreBOM), true
-	case "utf-32be":
-		return utf32.UTF32(utf32.BigEndian, utf32.IgnoreBOM), true
-	}
-	enc, err := htmlindex.Get(name)
-	if err != nil {
-		enc, err = ianaindex.IANA.Encoding(name)
-	}
-	return enc, err == nil && enc != nil && enc != encoding.Replacement
+// byteOrderMark stays in the decoded text of a file, because stored fingerprints and offsets include it. The first
+// record begins after it.
+var byteOrderMark = []byte("\ufeff")
+
+// wideEncodings are those for which the indexes of names have no decoder.
+var wideEncodings = map[string]encoding.Encoding{
+	"utf-32le": utf32.UTF32(utf32.LittleEndian, utf32.IgnoreBOM),
+	"utf-32be": utf32.UTF32(utf32.BigEndian, utf32.IgnoreBOM),
 }
 
-// canonicalEncoding returns the name under which an encoding is recorded. detected supplies the byte order for a name
-// without one.
-func canonicalEncoding(name, detected string) string {
+// canonicalEncoding returns the name under which the setting of an encoding is recorded. It is "" for UTF-8.
+func canonicalEncoding(name string) string {
 	name = strings.ToLower(strings.TrimSpace(name))
 	switch name {
 	case "utf-8", "utf8":
@@ -46,34 +34,56 @@ func canonicalEncoding(name, detected string) string {
 	case "latin-1":
 		return "latin1"
 	case "utf-16", "utf-32":
-		if detected == name+"be" {
-			return detected
-		}
 		return name + "le"
 	}
 	return name
 }
 
-// detectEncoding recognizes UTF-16 and UTF-32 by a byte order mark, and UTF-16 also by the zero bytes of two ASCII
-// characters. It returns "" for anything else.
-func detectEncoding(head []byte) string {
-	starts := func(prefix string) bool { return bytes.HasPrefix(head, []byte(prefix)) }
-	switch {
-	case starts("\xff\xfe\x00\x00"):
-		return "utf-32le"
-	case starts("\x00\x00\xfe\xff"):
-		return "utf-32be"
-	case starts("\xff\xfe"):
-		return "utf-16le"
-	case starts("\xfe\xff"):
-		return "utf-16be"
-	case len(head) < 4:
-	case head[0] != 0 && head[1] == 0 && head[2] != 0 && head[3] == 0:
-		return "utf-16le"
-	case head[0] == 0 && head[1] != 0 && head[2] == 0 && head[3] != 0:
-		return "utf-16be"
+// encodingNamed returns the encoding with a canonical name. It is nil for UTF-8, which needs no decoding. Pipelines
+// and stored positions have names of both the WHATWG and IANA.
+func encodingNamed(name string) (enc encoding.Encoding, ok bool) {
+	if enc, ok := wideEncodings[name]; ok || name == "" {
+		return enc, true
 	}
-	return ""
+	if enc, err := htmlindex.Get(name); err == nil {
+		return enc, enc != encoding.Replacement
+	}
+	enc, err := ianaindex.IANA.Encoding(name)
+	return enc, err == nil && enc != nil
+}
+
+// markedEncoding returns the name of the encoding whose byte order mark begins a file. unicode.BOMOverride cannot serve
+// here: a position records the name, and includes the mark.
+func markedEncoding(head []byte) (name string, ok bool) {
+	for _, name := range []string{"utf-32le", "utf-32be", "utf-16le", "utf-16be"} { // the longer marks first
+		enc, _ := encodingNamed(name)
+		if text, err := enc.NewDecoder().Bytes(head); err == nil && bytes.HasPrefix(text, byteOrderMark) {
+			return name, true
+		}
+	}
+	return "", bytes.HasPrefix(head, byteOrderMark)
+}
+
+// encodingOf returns the name of the encoding of a file that begins with head. A byte order mark overrides the setting.
+func (r *reading) encodingOf(head []byte) string {
+	if r.format.Encoding == "" && !r.detects() { // the records may be binary
+		return ""
+	}
+	if name, ok := markedEncoding(head); ok {
+		return name
+	}
+	return canonicalEncoding(r.format.Encoding)
+}
+
+// checkEncoding refuses a file with zero bytes among its first characters, as in UTF-16 and UTF-32, unless the user has
+// named its encoding. Leading zero bytes do not count: a log has them after it was truncated under its writer.
+func (r *reading) checkEncoding(sample []byte) error {
+	text := bytes.TrimLeft(sample, "\x00")
+	if r.format.Encoding != "" || !slices.Contains(text[:min(len(text), 4)], 0) {
+		return nil
+	}
+	return misconfigured(errors.New("the file is not UTF-8 text, and has no byte order mark"),
+		phrase.Of("save it as UTF-8, or name its encoding, as in %s", utf16Setting))
 }
 
 // growingText decodes a file that may end in the middle of a character because it is still being written. It withholds

@@ -37,7 +37,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/internal/format/plantext"
+	"github.com/tridentd/tridentd/internal/change/plantext"
 )
 
 // Source reads files.

@@ -12,7 +12,7 @@ import (
 // file. For other records nothing is detected: they are lines of UTF-8, compressed if the name ends in .gz or .zst.
 type Format struct {
 	Compression string // none, gzip, zstd, bzip2 or lz4
-	Encoding    string // an IANA or WHATWG name, such as utf-16le, windows-1252 or shift_jis
+	Encoding    string // of files without a byte order mark, such as utf-16le, windows-1252 or shift_jis; default: utf-8
 	LineEnd     string // lf for LF and CRLF; cr for CR as well
 
 	Separator  string // CSV: one ASCII character, or "tab"
@@ -61,8 +61,8 @@ func (f Format) Validate() error {
 			return &SettingError{s.name, s.value, `"` + strings.Join(s.allowed, `" or "`) + `"`}
 		}
 	}
-	if _, ok := encodingNamed(f.Encoding); !ok {
-		return &SettingError{"encoding", f.Encoding, "a name such as utf-8, utf-16le, windows-1252 or shift_jis"}
+	if _, ok := encodingNamed(canonicalEncoding(f.Encoding)); !ok {
+		return &SettingError{"encoding", f.Encoding, "a name such as utf-8, utf-16le, windows-1252, shift_jis or cp850"}
 	}
 	if f.Separator != "" && !validSeparator(f.separator()) {
 		return &SettingError{"separator", f.Separator, `one ASCII character other than a quote or a line end, or "tab"`}

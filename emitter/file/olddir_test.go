@@ -13,7 +13,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/internal/base/statuslog"
+	"github.com/tridentd/tridentd/internal/base/logging"
 )
 
 // movedLog is a log whose rotated files are moved to another directory.
@@ -35,7 +35,7 @@ func newMovedLog(t *testing.T, old string) *movedLog {
 
 func (l *movedLog) open(paths ...string) *Emitter {
 	em := openSource(l.t, l.dir, Paths(append(paths, "app.log")...).Rotate(true), emitter.Lines)
-	em.log = statuslog.Attach(hclog.NewNullLogger(), func(w statuslog.Warning) {
+	em.log = logging.Attach(hclog.NewNullLogger(), func(w logging.Warning) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.warnings = append(l.warnings, w.Text)

@@ -216,6 +216,12 @@ func (e *Emitter) applySettings(ctx context.Context, f *partition) {
 	}
 	want := *f.form
 	want.dialect = want.with(e.source.Source)
+	if name := e.source.format.Encoding; name != "" && canonicalEncoding(name) != want.encoding {
+		if s, err := e.source.open(f.path); err == nil { // resuming reports the error
+			want.encoding = e.source.encodingOf(s.head)
+			_ = s.close() // nothing was written
+		}
+	}
 	switch {
 	case f.acked == 0 && want.at.bytes == 0: // nothing depends on the dialect yet
 		if form, _, err := e.source.begin(ctx, f.path); err == nil && form != nil {

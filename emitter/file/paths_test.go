@@ -11,7 +11,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/internal/base/statuslog"
+	"github.com/tridentd/tridentd/internal/base/logging"
 )
 
 // tree returns a directory with the named files. Each has its name as its only line.
@@ -180,10 +180,10 @@ func TestAnOverwriteGetsAWarning(t *testing.T) {
 	} {
 		files := []string{"t/d=1/a", "t/d=1/b", "t/d=2/a"}
 		dir := tree(t, files...)
-		warnings := make(chan statuslog.Warning, 8)
+		warnings := make(chan logging.Warning, 8)
 		watched := func() *Emitter {
 			em := open(t, dir, emitter.Lines, "t")
-			em.log = statuslog.Attach(em.log, func(w statuslog.Warning) { warnings <- w })
+			em.log = logging.Attach(em.log, func(w logging.Warning) { warnings <- w })
 			return em
 		}
 		em := watched()

@@ -17,8 +17,6 @@ const (
 	maxOpenQuotes = 32
 )
 
-var byteOrderMark = []byte("\ufeff")
-
 // take cuts c.have into a block of records. It returns nil if there is no complete record. full is true if c.have
 // exceeds the maximum size of a record.
 func (c *cutter) take(end ending, full bool) (*block, error) {

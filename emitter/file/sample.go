@@ -51,7 +51,8 @@ func Detect(path string) (Sample, error) {
 	if what, _ := foreignFormat(s.head); what == "Parquet" || what == "Avro" {
 		return Sample{Name: path, Decode: strings.ToLower(what)}, nil
 	}
-	s.decode(detectEncoding(s.head))
+	marked, _ := markedEncoding(s.head)
+	s.decode(marked)
 	head, _ := io.ReadAll(io.LimitReader(s, 1<<10)) // sample reports an error
 	if looksLikeJSON(bytes.TrimPrefix(head, byteOrderMark)) {
 		r := Paths(path).Expect(emitter.Content{JSON: true}).(Source).reading(emitter.Lines)

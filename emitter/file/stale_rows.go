@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/logging"
 	"github.com/tridentd/tridentd/internal/base/phrase"
-	"github.com/tridentd/tridentd/internal/base/statuslog"
 	"github.com/tridentd/tridentd/internal/format/hive"
 )
 
@@ -23,7 +23,7 @@ type staleRows struct {
 }
 
 func (e *Emitter) warn(about, text string, remedy phrase.Phrase) {
-	statuslog.Warn(e.log, statuslog.Warning{Subject: "source " + e.id + ", " + about, Text: text, Remedy: remedy})
+	logging.Warn(e.log, logging.Warning{Subject: "source " + e.id + ", " + about, Text: text, Remedy: remedy})
 }
 
 // warnOfStaleRows warns about skipped files that are still read, and about overwritten directories. It must be called

@@ -16,13 +16,13 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/internal/base/linger"
+	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 )
 
 // Emitter reads the partitions of the topics of one source. It implements emitter.Emitter.
 type Emitter struct {
-	filling linger.Timer // only the planning goroutine uses it
+	filling delay.Linger // only the planning goroutine uses it
 
 	id      string
 	role    role

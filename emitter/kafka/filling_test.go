@@ -7,7 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/internal/base/linger"
+	"github.com/tridentd/tridentd/internal/base/delay"
 )
 
 func TestFilling(t *testing.T) {
@@ -36,7 +36,7 @@ func TestFilling(t *testing.T) {
 			for e.Filling(limit) {
 				<-e.Ready()
 			}
-			if waited := time.Since(began); waited != linger.Limit {
+			if waited := time.Since(began); waited != delay.LingerLimit {
 				t.Errorf("the batch waited for %s", waited)
 			}
 		}

@@ -12,10 +12,9 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/change/migrate"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
-	"github.com/tridentd/tridentd/internal/runtime/migrate"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -32,7 +31,7 @@ const recordVariable = "TRIDENTD_RECORD_DEPLOYED"
 // creates it, or updates it as the start updates the store. It never records a version that could not start.
 func Deployable(t testing.TB, p *engine.Pipeline, file string) {
 	t.Helper()
-	pl, err := released.Unwrap(p.Plan())
+	pl, err := p.Plan()
 	if err != nil {
 		t.Fatal(err)
 	}

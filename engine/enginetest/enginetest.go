@@ -33,7 +33,6 @@ import (
 	"github.com/tridentd/tridentd/internal/operate/retest"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/plan/sinktap"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -294,7 +293,7 @@ type world struct {
 }
 
 func newWorld(p *engine.Pipeline, in []Input) (*world, error) {
-	pl, err := released.Unwrap(p.Plan())
+	pl, err := p.Plan()
 	if err != nil {
 		return nil, err
 	}
@@ -321,7 +320,7 @@ func newWorld(p *engine.Pipeline, in []Input) (*world, error) {
 // planner returns a function that builds the pipeline again, for another run on the same input.
 func (w *world) planner(build func() *engine.Pipeline) scripted.Build {
 	return func() (*plan.Plan, error) {
-		pl, err := released.Unwrap(build().Plan())
+		pl, err := build().Plan()
 		if err != nil {
 			return nil, err
 		}

@@ -18,6 +18,8 @@ type AsOf struct {
 	Readers []int
 	// Keep is the table's history or the lookup's retention. If it is 0, the state has no cutoff.
 	Keep time.Duration
+	// Step is the label of the rows that a lookup rejects. It is empty for a table.
+	Step string
 	// Tombstones is set for the versions of a table in SQL or YAML whose source can send tombstones.
 	Tombstones bool
 }

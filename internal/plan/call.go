@@ -13,7 +13,7 @@ type Call struct {
 	// Shape is a digest of the types of the keys and the answers. Answers of another shape cannot be read.
 	Shape string
 	// Ask sends one request for distinct keys in ascending order. It returns an encoded answer for each, which is not
-	// empty. It is safe for concurrent use. After an error that package transient has marked, the request is repeated.
+	// empty. It is safe for concurrent use. After an error of usercode.MarkTransient, the request is repeated.
 	Ask func(ctx context.Context, keys [][]byte) (answers [][]byte, err error)
 
 	RequestSize int           // the most keys in a request

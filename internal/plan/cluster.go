@@ -11,7 +11,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/internal/client/fabric"
+	"github.com/tridentd/tridentd/internal/cluster/fabric"
 )
 
 // MaxSlots is the largest number of slots, at which each has one shard.
@@ -41,17 +41,11 @@ type ClusterSettings struct {
 	Local []string
 }
 
-// clusterService is a JournalService that a cluster can run on.
-type clusterService interface {
-	Fabric(fabric.Options) (fabric.Fabric, error)
-	CheckFabric(context.Context, fabric.Options) []doctor.Finding
-}
-
 // SetCluster makes the plan run on a cluster. It follows SetJournal with s.In. The front end must have called
 // CheckSlots and CheckDistributed and have refused persists, because only it can locate these mistakes.
 func (p *Plan) SetCluster(s ClusterSettings) error {
-	in, ok := s.In.(clusterService)
-	if !ok {
+	in := fabric.HostOf(s.In)
+	if in == nil {
 		return clusterError("set Ledger.In to the Journal of a Kafka cluster", "a cluster keeps its journal in Kafka")
 	}
 	c := &Cluster{Slots: s.Slots, Open: in.Fabric, Remarks: []Remark{

@@ -6,18 +6,9 @@ import (
 )
 
 // Choices are the decisions about a plan that depend on the history of its store. A front end first compiles a pipeline
-// with the zero Choices, which suit a new store. Package internal/runtime/definition then inspects the store and calls
+// with the zero Choices, which suit a new store. Package internal/change/definition then inspects the store and calls
 // Plan.Compile. In a cluster, the master sends its choices to the workers.
 type Choices struct {
-	// InitialSemantics makes new batches follow semantics version 1. It is set for a store of that version whose rows
-	// a later correction would invalidate. See Correction.Affects.
-	InitialSemantics bool
-	// NonRetracting names the aggregates that count each update of their input as a new row, as they did in version 1.
-	// It accompanies InitialSemantics.
-	NonRetracting []string
-	// Outdated names the states, sources and sinks that keep the meaning they had before a correction, while the rest
-	// of the pipeline follows the current version. See Correction.Outdated.
-	Outdated []string
 	// QueryPlans are the plans that the store has for the views and sinks of a pipeline in SQL. A query that has not
 	// changed keeps its stored plan, because its states belong to that plan. For the exception, see OutlivedPlan. The
 	// Definition.Layers follow them.
@@ -33,18 +24,17 @@ type Choices struct {
 
 // Equal reports whether both make the same decisions.
 func (c Choices) Equal(o Choices) bool {
-	return c.InitialSemantics == o.InitialSemantics && c.sameResults(o) && slices.Equal(c.Copies, o.Copies)
+	return c.sameResults(o) && slices.Equal(c.Copies, o.Copies)
 }
 
 // sameResults reports whether plans compiled with c and with o have the same text and definition.
 func (c Choices) sameResults(o Choices) bool {
-	return slices.Equal(c.NonRetracting, o.NonRetracting) && slices.Equal(c.Outdated, o.Outdated) &&
-		slices.EqualFunc(c.QueryPlans, o.QueryPlans, QueryPlan.Equal) && c.Joins.equal(o.Joins) &&
+	return slices.EqualFunc(c.QueryPlans, o.QueryPlans, QueryPlan.Equal) && c.Joins.equal(o.Joins) &&
 		slices.Equal(c.Separate, o.Separate)
 }
 
 // Compiler compiles a pipeline again from its source. Each front end provides one, and only Plan.Compile should call
-// it. It ignores Choices.InitialSemantics, which changes no task or exchange, only the Legacy that new batches get.
+// it.
 type Compiler func(Choices) (*Plan, error)
 
 // Compile returns the plan of the same pipeline under other choices. To change one decision, start from p.Choices.
@@ -62,7 +52,7 @@ func (p *Plan) Compile(c Choices) (*Plan, error) {
 	replans = replans || !c.Joins.equal(p.Choices.Joins)
 	sameResults := c.sameResults(p.Choices)
 	if sameResults && p.keepsCopies(c.Copies) {
-		return p.withInitialSemantics(c.InitialSemantics), nil
+		return p, nil
 	}
 	other, err := p.Compiler(c)
 	if err != nil {
@@ -78,7 +68,7 @@ func (p *Plan) Compile(c Choices) (*Plan, error) {
 		if hasOtherKey && slices.Contains(p.SlotSinks(), i) { // a slot opens its connector without the stored plans
 			return nil, unpinnedKeyError(s.Name)
 		}
-		if hasOtherKey || c.KeepsSink(s.Name) != p.Choices.KeepsSink(s.Name) { // its connector has the key and the zone
+		if hasOtherKey { // its connector has the key
 			q.Sinks[i] = other.Sinks[i]
 			replans = true
 		}
@@ -109,18 +99,8 @@ func (p *Plan) hasOtherPlanThan(stored []QueryPlan) bool {
 		if !isStored || s.Equal(own) {
 			return false
 		}
-		_, matches := p.matchQuery(s)
-		return matches || s.Query == own.Query
+		return p.HasQuery(s) || s.Query == own.Query
 	})
-}
-
-func (p *Plan) withInitialSemantics(initial bool) *Plan {
-	if initial == p.Choices.InitialSemantics {
-		return p
-	}
-	q := *p
-	q.Choices.InitialSemantics = initial
-	return &q
 }
 
 // withStagesOf returns a copy of p with the tasks and exchanges of another compilation of the pipeline.

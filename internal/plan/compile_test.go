@@ -13,7 +13,7 @@ func compiled(calls *int) *Plan {
 	var compile Compiler
 	compile = func(c Choices) (*Plan, error) {
 		*calls++
-		p := &Plan{Text: fmt.Sprint(c.NonRetracting, c.Outdated, len(c.QueryPlans)), Compiler: compile}
+		p := &Plan{Text: fmt.Sprint(c.Separate, len(c.QueryPlans)), Compiler: compile}
 		p.Definition = &Definition{Queries: []QueryPlan{{Name: "v", Query: "q", Plan: []byte("new")}}}
 		if c.QueryPlans != nil {
 			p.Definition.Queries = c.QueryPlans
@@ -40,9 +40,8 @@ func TestChoicesThatMakeNoDifferenceCompileNothing(t *testing.T) {
 			t.Errorf("%s: got another plan, or the error %v", name, err)
 		}
 	}
-	got, err := p.Compile(Choices{InitialSemantics: true})
-	if err != nil || !got.Choices.InitialSemantics || p.Choices.InitialSemantics || calls > 0 {
-		t.Errorf("got %+v and %v after %d compilations", got.Choices, err, calls)
+	if calls > 0 {
+		t.Errorf("it was compiled %d times", calls)
 	}
 }
 
@@ -51,12 +50,12 @@ func TestCompileKeepsSettingsAndEarlierChoices(t *testing.T) {
 	p := compiled(&calls)
 	p.Memory, p.Sources[0].LoadFirst, p.Exchanges[0].Parallel = 7, true, 3
 	want := Choices{
-		Outdated: []string{"x"}, Copies: []string{"x.inputs"},
+		Separate: []string{"x"}, Copies: []string{"x.inputs"},
 		QueryPlans: []QueryPlan{{Name: "v", Query: "q", Plan: []byte("old")}},
 	}
 	for _, decide := range []func(*Choices){
 		func(c *Choices) { c.QueryPlans = want.QueryPlans },
-		func(c *Choices) { c.Outdated = want.Outdated },
+		func(c *Choices) { c.Separate = want.Separate },
 		func(c *Choices) { c.Copies = want.Copies },
 	} {
 		c := p.Choices
@@ -66,7 +65,7 @@ func TestCompileKeepsSettingsAndEarlierChoices(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if !p.Choices.Equal(want) || p.Text != "[] [x] 1" || !p.Copies[0].Kept {
+	if !p.Choices.Equal(want) || p.Text != "[x] 1" || !p.Copies[0].Kept {
 		t.Errorf("got the choices %+v, the text %q and the copies %+v", p.Choices, p.Text, p.Copies)
 	}
 	if p.Memory != 7 || !p.Sources[0].LoadFirst || p.Exchanges[0].Parallel != 3 {

@@ -15,6 +15,6 @@ type CustomAggregate interface {
 type Applier interface {
 	// Apply returns the value of c.Key after its concatenated deltas, or nil if it has rejected all their values. old is
 	// nil if the key is absent. digested stands for the change in the state's digest. Both results are valid until the
-	// next call. Of the context, it needs only Batch, Legacy, Key, OnBad, StepPolicies, Skipped, Meter and Reject.
+	// next call. Of the context, it needs only Batch, Key, OnBad, StepPolicies, Skipped, Meter and Reject.
 	Apply(c *KeyContext, old, deltas []byte) (value, digested []byte, err error)
 }

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 	"sort"
@@ -41,6 +42,8 @@ type Definition struct {
 	Queries []QueryPlan `json:"queries,omitempty"`
 	// Outlived lists the Choices.QueryPlans that Queries has replaced although their queries are the same. It is not stored.
 	Outlived []OutlivedPlan `json:"-"`
+	// Outdated is set in the definition of a store that needs an upgrade. It is not stored.
+	Outdated Outdated `json:"-"`
 	// Succession is set in SQL. Successors has its results for the store's definition. Neither is stored.
 	Succession Succession  `json:"-"`
 	Successors []Successor `json:"-"`
@@ -125,6 +128,13 @@ func (d *Definition) State(name string) *StateDefinition {
 	return nil
 }
 
+// FeedsState reports whether the records of a source reach any state.
+func (d *Definition) FeedsState(source string) bool {
+	return slices.ContainsFunc(d.States, func(s StateDefinition) bool {
+		return slices.ContainsFunc(s.Paths, func(p Path) bool { return p.Source == source })
+	})
+}
+
 // Sink returns the element of Sinks with a name, or nil.
 func (d *Definition) Sink(name string) *QuerySink {
 	if i := slices.IndexFunc(d.Sinks, func(s QuerySink) bool { return s.Name == name }); i >= 0 {
@@ -160,13 +170,17 @@ type QueryPlan struct {
 	Query string `json:"query"`
 	// Plan is the encoded tree of package algebra.
 	Plan json.RawMessage `json:"plan"`
-
-	keeping Keeping // not exported, because a released type exposes QueryPlan
+	// Current is the digest that this release gives the same query, if that is not Query. Package upgrade sets it. The
+	// plan's text and the ledger go on naming the query by Query.
+	Current string `json:"current,omitempty"`
 }
+
+// Digest returns the digest by which this release knows the query.
+func (q QueryPlan) Digest() string { return cmp.Or(q.Current, q.Query) }
 
 // Equal reports whether both are the same plan of the same query.
 func (q QueryPlan) Equal(o QueryPlan) bool {
-	return q.Name == o.Name && q.Query == o.Query && string(q.Plan) == string(o.Plan) && q.keeping == o.keeping
+	return q.Name == o.Name && q.Query == o.Query && string(q.Plan) == string(o.Plan) && q.Current == o.Current
 }
 
 // Flow describes a stream or a sink. Stored states stay valid when it changes, but old batches no longer replay
@@ -181,8 +195,8 @@ type Flow struct {
 	Sources []string `json:"sources,omitempty"`
 }
 
-// SubjectOf decodes the Name of a flow. It is not a method, because public signatures expose the type.
-func SubjectOf(f Flow) (kind, name string) {
+// Subject decodes the Name of a flow.
+func (f Flow) Subject() (kind, name string) {
 	kind, name, _ = strings.Cut(f.Name, " ")
 	return kind, name
 }
@@ -232,7 +246,7 @@ type StateDefinition struct {
 	Unnamed UnnamedJoin `json:"unnamed,omitzero"`
 	// Versions are those of the steps in Go that its rows depend on, sorted by subject.
 	Versions []StepVersion `json:"versions,omitempty"`
-	// Cells are the kinds of an aggregate's cells (agg.Kinds), or nil if they are unknown. They distinguish what the
+	// Cells are the kinds of an aggregate's cells (aggcell.Kinds), or nil if they are unknown. They distinguish what the
 	// schema does not, such as a mean of integers from a mean of floats.
 	Cells []byte `json:"cells,omitempty"`
 	// NeedsAllInput says that the state must cover all input of its sources, computed by the same steps, as a view in

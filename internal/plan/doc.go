@@ -29,7 +29,6 @@
 //	definition.go             the stored description by which a changed pipeline is detected
 //	outline*.go               the tables and views of SQL, and the operators that serve them
 //	compile.go, copies.go     compiling a plan again for an existing store
-//	legacy.go, correction.go  reproducing the results of earlier releases
 //	services.go, cluster.go   ZooKeeper, journals and clusters
 //
 // # Adding an operator
@@ -47,7 +46,6 @@
 //
 // # What must not change
 //
-// Plan.Text is hashed into the ledger, and a Definition is stored as JSON. The public method Pipeline.Plan returns
-// a description of a Plan, which the subpackage released defines. It exposes the settings, connectors and reports of
-// this package to other modules, so those types can gain members but cannot lose or rename any.
+// Plan.Text is hashed into the ledger, and a Definition is stored as JSON. Users can read the members of a Plan that the
+// comment of engine.Plan lists.
 package plan

@@ -14,7 +14,7 @@ type Exchange struct {
 	Kind ExchangeKind
 	// Custom is set if the deltas are those of an agg.Combine, agg.Reduce or agg.Fold.
 	Custom CustomAggregate
-	// Ordered gives each key its deltas by their order keys, instead of in task order. See package roworder and SortsRows.
+	// Ordered gives each key its deltas by their order keys, instead of in task order. See package roworder.
 	Ordered bool
 	// OfSink is an index in Plan.Sinks if the exchange only sorts the records of that sink, and otherwise nil.
 	OfSink *int

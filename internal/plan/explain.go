@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -274,7 +275,7 @@ func (p *Plan) explainRest(x *Explanation) {
 		bounds = append(bounds, Duration(age))
 	}
 	if bytes > 0 {
-		bounds = append(bounds, sizeText(bytes))
+		bounds = append(bounds, phrase.Bytes(bytes))
 	}
 	if l.MaxBatches > 0 {
 		bounds = append(bounds, fmt.Sprintf("%d batches", l.MaxBatches))
@@ -304,16 +305,6 @@ func (p *Plan) explainRest(x *Explanation) {
 		n = DefaultSavepointKeep
 	}
 	x.keep("savepoints", fmt.Sprintf("the last %d, one every %s", n, Duration(every)))
-}
-
-// sizeText formats a size in the largest unit that divides it.
-func sizeText(n int64) string {
-	for i, unit := range []string{"GiB", "MiB", "KiB"} {
-		if size := int64(1) << (30 - 10*i); n%size == 0 {
-			return fmt.Sprintf("%d %s", n/size, unit)
-		}
-	}
-	return fmt.Sprintf("%d bytes", n)
 }
 
 // Duration formats a duration with days and without parts that are zero: 7d, 1h30m, 500ms.

@@ -24,10 +24,22 @@ type GoTypes struct {
 	Exchanged string `json:"-"`
 	// Marshaled lists the stored and sent types that are encoded through a user's marshaler.
 	Marshaled []reflect.Type `json:"-"`
-	// Misread names the states to which the correction json-methods applies.
-	Misread []string `json:"-"`
-	// HasLoneUnmarshalers says that the results can depend on Plan.Reading.
-	HasLoneUnmarshalers bool `json:"-"`
+	// LoneUnmarshalers has an element for each state with such types.
+	LoneUnmarshalers []LoneUnmarshalers `json:"-"`
+}
+
+// LoneUnmarshalers describes the types in one state that have an unmarshaler without a matching marshaler. Their values
+// are written and read by their fields.
+type LoneUnmarshalers struct {
+	State   string
+	GoNames []string
+	// HasListedScalars says that some of the types are scalars in the list that an aggregate returns.
+	HasListedScalars bool
+	// Checks returns functions for the rows of the state and its companions, by their names, given the types that the store
+	// has recorded. They fail if an unmarshaler would change a value.
+	Checks func(stored StoredTypes) map[string]RewriteRow
+	// HasUnchecked says that those functions do not see the values of all types.
+	HasUnchecked bool
 }
 
 // StoredTypes are the types in one state.

@@ -3,7 +3,7 @@ package plan
 import (
 	"slices"
 
-	"github.com/tridentd/tridentd/internal/format/plantext"
+	"github.com/tridentd/tridentd/internal/change/plantext"
 )
 
 // inputsOf names states whose rows a state depends on. It includes all that it reads directly.

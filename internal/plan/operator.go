@@ -43,8 +43,6 @@ const HeldClock int64 = txstate.NoTime + 1
 type KeyContext struct {
 	// Batch has the txid, the timestamp and the random seed.
 	Batch *batch.Batch
-	// Legacy holds the old behaviours that the batch reproduces.
-	Legacy Legacy
 	// Shard is the shard of the key.
 	Shard int
 	// Key is the current key.

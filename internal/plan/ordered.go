@@ -10,9 +10,6 @@ import (
 // key. No key of a row is a prefix of another, so any sort by key, in memory or on disk, also orders each key's rows.
 const orderLengthBytes = 4
 
-// SortsRows reports whether a batch gives each key of the exchange its deltas by their order keys.
-func (e *Exchange) SortsRows(legacy *Legacy) bool { return e.Ordered && !legacy.OrdersByTask }
-
 // AddOrdered is Add for an exchange that sorts its rows. All deltas of such an exchange must be added with it.
 func (d *Deltas) AddOrdered(key, orderKey, value []byte) error {
 	var buf [128]byte

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
 // Outline lists what a pipeline in SQL declares, and says which operators and states serve each declaration. Messages
@@ -195,8 +195,8 @@ func (o *Outline) List(relations []string) string {
 		case len(names) == 1:
 			groups = append(groups, string(kind)+" "+names[0])
 		case len(names) > 1:
-			groups = append(groups, string(kind)+"s "+humanize.And(names))
+			groups = append(groups, string(kind)+"s "+phrase.And(names))
 		}
 	}
-	return humanize.And(groups)
+	return phrase.And(groups)
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/tridentd/tridentd/internal/base/probe"
-	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/upgrade/misread"
 )
 
 // DefaultShards is the number of shards into which a pipeline's keys are divided. A store keeps the number that it was
@@ -41,9 +41,10 @@ type Plan struct {
 
 	// Choices are the decisions of a store that the plan has been compiled with.
 	Choices Choices
-	// QueryHistory has an element for each query of a pipeline in SQL. It recognizes the query in a store whose release
-	// gave the same text another meaning.
+	// QueryHistory has an element for each query of a pipeline in SQL. It recognizes the query in a store.
 	QueryHistory []QueryHistory
+	// FindFaults returns the stored plans that an upgrade must replace. It is set in SQL, and gets this plan.
+	FindFaults func(*Plan, StoredQueries) ([]QueryFault, error)
 	// Following is zero unless the pipeline is in SQL.
 	Following Following
 	// Versions lets a start run the stored version of the file.
@@ -104,13 +105,9 @@ type Computation struct {
 	// Indexes holds the indexes of each view, by the name of the view's state.
 	Indexes map[string][]Index
 
-	// Corrections lists the corrections of earlier releases' results that can affect this plan. See Correct.
-	Corrections []Correction
-	// Misread lists the sources that the correction ColumnTypes can affect.
-	Misread []*Misread
-	// Reading is shared by the codecs of a pipeline in Go, and so by all its plans. It is nil for any other pipeline.
-	// Package definition chooses it for a store.
-	Reading *value.Reading
+	// Misread has a function for each source of a pipeline in SQL, for an upgrade. It returns nil if no release can have read
+	// the source's columns wrongly.
+	Misread []func() *misread.Source
 	// Copies says, for each operator that receives retractions, whether it stores a copy of its input. It may be empty
 	// if no copy is optional.
 	Copies []Copy

@@ -1,61 +1,92 @@
 package plan
 
-// QueryHistory relates a query in SQL to the plans that earlier releases compiled from the same text.
+import (
+	"slices"
+
+	"github.com/tridentd/tridentd/txstate"
+)
+
+// QueryHistory relates a query in SQL to the plans that a store may have for it.
 type QueryHistory struct {
 	Name string
 	// Query is the QueryPlan.Query that the text has now.
 	Query string
 	// Views names the views that it reads, also through others.
 	Views []string
-	// Earlier, if set, reports whether an earlier release gave the text the digest that a stored query has, and returns the
-	// corrections that have changed it since. Such a store keeps its stored plan, and so its old meaning, until a migration
-	// rebuilds it.
-	Earlier func(stored QueryPlan) (lacking []string, ok bool)
+	// Constructs includes those of Views.
+	Constructs []Construct
+	// Equivalents returns the digests of all forms in which the binder can express the query. It may bind it again.
+	Equivalents func() []string
+	// WithStoredKey, if set, returns the history that a sink has if it keeps the added or checked key of a stored plan.
+	// ok is false if that plan has no such key, or if the sink cannot keep it.
+	WithStoredKey func(stored QueryPlan) (_ QueryHistory, ok bool)
 	// Outlives, if set, reports whether a plan that a store has for this query under another name would be an
 	// OutlivedPlan. layers are that store's Definition.Layers.
 	Outlives func(stored QueryPlan, layers []QueryPlan) bool
 	// AfterEdit, if set, takes the stored plan of another version of this query. If a new plan would needlessly give up
 	// its states of a stream, it returns a plan of this version that keeps them.
 	AfterEdit func(stored QueryPlan, layers []QueryPlan) (_ QueryPlan, ok bool)
-	// Mistake, if set, is an error in the query that earlier releases did not report. The query may then run only on a
-	// store that already has it.
-	Mistake error
-	// Reason has the cause and the remedy of Mistake, without its position.
-	Reason string
 }
 
-// Match reports whether a stored query is this one, and returns the corrections that it lacks.
-func (h QueryHistory) Match(stored QueryPlan) (lacking []string, ok bool) {
-	if stored.Name != h.Name {
-		return nil, false
-	}
-	if stored.Query == h.Query || h.Earlier == nil {
-		return nil, stored.Query == h.Query
-	}
-	return h.Earlier(stored)
+// StoredQueries is what Plan.FindFaults knows of a store.
+type StoredQueries struct {
+	// Definition is the stored one. FindFaults notes in it which plans compute today's queries under another digest.
+	Definition *Definition
+	// Upgraded is the version up to which the store has had the steps of an upgrade.
+	Upgraded txstate.Semantics
+	// MayHaveFailed reports whether a query has a failing row, or may have skipped one.
+	MayHaveFailed func(query string, ofStream bool) (bool, error)
 }
 
-// Matches reports whether a stored query is this one, with or without its corrections.
+// QueryFault names the queries in whose stored plans one step of an upgrade has found its fault.
+type QueryFault struct {
+	Step, Cause string
+	Queries     []string
+	// Incomplete names those of Queries that may lack rows.
+	Incomplete []string
+}
+
+// Construct is something in the text of a query that its plan does not show. The binder only reports it, for package
+// upgrade.
+type Construct int
+
+// The constructs.
+const (
+	// GroupingAlias is a key of grouping sets whose value the SELECT has more than once.
+	GroupingAlias Construct = iota
+	// CompositeFields is a conversion to JSON, a test for null or an unnest of a value of a composite type.
+	CompositeFields
+	// HstoreAsJSON is a conversion of an hstore to JSON.
+	HstoreAsJSON
+	// PreferredOverload is a call that fits a declared function, or || of hstore, better than a built-in one.
+	PreferredOverload
+	// ParsedCast is a cast from text to hstore or a composite type.
+	ParsedCast
+	// ZeroOffset is a bound 0 PRECEDING or 0 FOLLOWING of a frame.
+	ZeroOffset
+	// NeedlessTie is a generated column that cannot be computed, and that is not needed to break ties.
+	NeedlessTie
+)
+
+// For returns the history with which a stored plan is compared.
+func (h QueryHistory) For(stored QueryPlan) QueryHistory {
+	if h.WithStoredKey == nil || stored.Digest() == h.Query {
+		return h
+	}
+	if keyed, ok := h.WithStoredKey(stored); ok {
+		return keyed
+	}
+	return h
+}
+
+// Matches reports whether a stored query is this one.
 func (h QueryHistory) Matches(stored QueryPlan) bool {
-	_, ok := h.Match(stored)
-	return ok
+	return stored.Name == h.Name && stored.Digest() == h.For(stored).Query
 }
 
-// CorrectionsOf returns the corrections that a stored query lacks. It returns nil if the query is up to date, has changed,
-// or is not part of the plan.
-func (p *Plan) CorrectionsOf(stored QueryPlan) []string {
-	lacking, _ := p.matchQuery(stored)
-	return lacking
-}
-
-// matchQuery is QueryHistory.Match for any of the plan's queries.
-func (p *Plan) matchQuery(stored QueryPlan) (lacking []string, ok bool) {
-	for i := range p.QueryHistory {
-		if h := &p.QueryHistory[i]; h.Name == stored.Name {
-			return h.Match(stored)
-		}
-	}
-	return nil, false
+// HasQuery reports whether a stored query is one of the plan's.
+func (p *Plan) HasQuery(stored QueryPlan) bool {
+	return slices.ContainsFunc(p.QueryHistory, func(h QueryHistory) bool { return h.Matches(stored) })
 }
 
 // QueryFlow returns the name of the Flow that describes a query and its plan.

@@ -70,7 +70,6 @@ func PolicyOf(r *Rejected, ofTask OnBad) OnBad {
 }
 
 // NameRow returns r with the name of its row, such as "key 7", in front of its cause. An empty name changes nothing.
-// It is not a method, because released signatures expose Rejected.
 func NameRow(name string, r Rejected) Rejected {
 	if name != "" {
 		r.row = name
@@ -81,7 +80,7 @@ func NameRow(name string, r Rejected) Rejected {
 }
 
 // PartsOfCause returns the name and the cause that NameRow has been given.
-func PartsOfCause(r *Rejected) (name, reason string) {
+func (r *Rejected) PartsOfCause() (name, reason string) {
 	if r.row == "" {
 		return "", r.Cause
 	}

@@ -104,7 +104,7 @@ func AppendRejected(b []byte, row Rejected) []byte {
 	b = enc.AppendVarint(enc.AppendVarint(enc.AppendString(b, string(row.Kind)), row.Offset), row.Timestamp)
 	b = enc.AppendNullable(enc.AppendNullable(b, row.Key), row.Value)
 	b = enc.AppendList(b, row.Headers, AppendHeader)
-	name, reason := PartsOfCause(&row)
+	name, reason := row.PartsOfCause()
 	b = enc.AppendString(enc.AppendString(enc.AppendString(b, row.Step), reason), row.Remedy)
 	b = append(enc.AppendString(b, name), byte(row.policy))
 	b = enc.AppendBool(b, row.From != nil)

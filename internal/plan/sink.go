@@ -15,9 +15,6 @@ type Sink struct {
 	Describe string
 	// AtLeastOnce says that Open returns a sink.Repeating, which can receive a batch twice.
 	AtLeastOnce bool
-	// KeepsEmpty exempts the sink from Legacy.NullsEmptyOutput. It is set for encodings that no batch of semantics
-	// version 1 has used.
-	KeepsEmpty bool
 	// Open returns the sink for one run. It does no I/O.
 	Open func(env Env) (sink.Sink, error)
 	// Check checks the destination for the command doctor. It may be nil.

@@ -1,8 +1,6 @@
 package plan
 
 import (
-	"slices"
-
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/sink"
@@ -30,41 +28,4 @@ func (h SinkHistory) Rekey(s sink.Sink, written batch.Txid) bool {
 	}
 	r.Rekey(h.Former, h.RekeyedAt)
 	return true
-}
-
-// SinkCorrection says that d8447103 and earlier releases wrote the rows of a sink in SQL differently.
-type SinkCorrection struct {
-	Sink, Name string
-	// DependsOnTable says that only the column types of the destination show whether a row differs. The sink itself
-	// then logs the warning.
-	DependsOnTable bool
-}
-
-// SinkCorrections lists the corrections of sinks that can affect the plan, sorted by sink.
-func (p *Plan) SinkCorrections() (all []SinkCorrection) {
-	if p.Definition == nil {
-		return nil
-	}
-	for _, s := range p.Definition.Sinks {
-		form := p.Definition.SinkForms[s.Name]
-		if form.WiderKey {
-			all = append(all, SinkCorrection{Sink: s.Name, Name: sinkport.SinkKeys})
-		}
-		if form.Zone != "" {
-			all = append(all, SinkCorrection{Sink: s.Name, Name: sinkport.SinkZone, DependsOnTable: len(form.Types) > 0})
-		}
-	}
-	return all
-}
-
-// OutdatedSink returns the name by which Choices.Outdated lists a sink that does without its corrections.
-func OutdatedSink(name string) string { return "sink " + name }
-
-// KeepsSink reports whether a sink does without its corrections.
-func (c Choices) KeepsSink(name string) bool { return slices.Contains(c.Outdated, OutdatedSink(name)) }
-
-// HasOutdatedSink reports whether a stored definition has a sink in SQL that lacks any SinkCorrection.
-func (d *Definition) HasOutdatedSink(name string) bool {
-	form, known := d.SinkForms[name]
-	return d.Sink(name) != nil && (!known || form.Outdated)
 }

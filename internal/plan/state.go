@@ -14,6 +14,8 @@ type State struct {
 	Schema state.Schema
 	// Settings are those of the operator whose own state this is. It is nil if the Schema describes them all.
 	Settings OperatorSettings
+	// Untyped is set for the own state of an operator in YAML or SQL.
+	Untyped Untyped
 
 	// Update appends the new value of a key to dst, for a Fold. old is nil if the key is absent. If keep is false, the
 	// key is removed.
@@ -50,15 +52,15 @@ type State struct {
 	// rows would make wrong.
 	Withholds bool
 
-	// The remaining fields describe the rows of an aggregate, whose values are cells (package agg).
+	// The remaining fields describe the rows of an aggregate, whose values are cells (package aggcell).
 
 	// Zero returns the cells of a group without records. It is nil if the values are not cells.
 	Zero func() []byte
-	// Mergeable makes batches write deltas as Pebble merge operands, without reading the rows. That requires agg.Merge
+	// Mergeable makes batches write deltas as Pebble merge operands, without reading the rows. That requires aggcell.Merge
 	// to be exactly associative, and the new value to be unused within the batch: nothing is emitted before a window
 	// closes, and no later stage reads the state.
 	Mergeable bool
-	// Lists says that a cell holds the list of a collect, and that Update is agg.Merge.
+	// Lists says that a cell holds the list of a collect, and that Update is aggcell.Merge.
 	Lists bool
 	// Appends lets batches append to long Lists without rewriting them. Like Mergeable, which takes precedence, it
 	// requires the new value to be unused within the batch.
@@ -106,3 +108,16 @@ const (
 	// ClockBatch is processing time: the batch timestamp.
 	ClockBatch
 )
+
+// Untyped says how a state depends on fields in which one number can occur as several kinds, such as 2 and 2.0.
+type Untyped struct {
+	// Keys names the key columns that are such fields.
+	Keys []string
+	// Hashes says that the state keeps the hashes of such a field.
+	Hashes bool
+	// FollowsMatching says that its rows may have passed a lookup or a join, whose keys can be such fields.
+	FollowsMatching bool
+}
+
+// IsZero reports whether the state does not depend on such fields.
+func (u Untyped) IsZero() bool { return len(u.Keys) == 0 && !u.Hashes && !u.FollowsMatching }

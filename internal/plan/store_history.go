@@ -1,10 +1,22 @@
 package plan
 
-import "time"
+import (
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/txstate"
+)
 
 // History is what a store remembers of its earlier pipelines. It belongs to the store, so a change to it is not a change
 // of the pipeline. definition.Change.After computes the next one.
 type History struct {
+	// Upgraded is the semantics version up to which the store has had the steps of package upgrade. The ledger shows that
+	// only after the next batch.
+	Upgraded txstate.Semantics `json:"upgraded,omitempty"`
+	// UpgradedAt is the last txid before an upgrade that has no ledger entry, because it ran beneath a recorded batch.
+	UpgradedAt batch.Txid `json:"upgraded_at,omitempty"`
+	// KeptPlans has an entry for each query whose OutlivedPlan an earlier release has kept. Package upgrade removes them.
+	KeptPlans map[string]string `json:"outlived,omitempty"`
 	// Migrations has the decisions of each declared migration that the store has applied or has never needed, by its
 	// name.
 	Migrations map[string]string `json:"migrations,omitempty"`
@@ -18,20 +30,6 @@ type History struct {
 	RemovedSettings map[string]OperatorSettings `json:"removed_settings,omitempty"`
 	// IncompleteViews names those of RemovedViews that could not be read when they were removed.
 	IncompleteViews []string `json:"incomplete_views,omitempty"`
-	// Split names the states that a cluster of an earlier release has continued without their rows, until they are
-	// rebuilt.
-	Split []string `json:"split,omitempty"`
-	// MixedFrames names the states that an earlier release has computed without the correction sliding-frames, until
-	// they are rebuilt. Once all are rebuilt, it is empty but not nil.
-	MixedFrames []string `json:"mixed_frames,omitzero"`
-	// MisreadValues is like MixedFrames, for the correction json-methods.
-	MisreadValues []string `json:"misread_values,omitzero"`
-	// CallsUnmarshalers records Plan.Reading, which the ledger shows only until the first batch after an upgrade.
-	CallsUnmarshalers bool `json:"calls_unmarshalers,omitempty"`
-	// MixedJoins is like MixedFrames, for the correction large-join-keys.
-	MixedJoins []string `json:"mixed_joins,omitzero"`
-	// MisorderedTables is like MixedFrames, for the correction tombstone-order.
-	MisorderedTables []string `json:"misordered_tables,omitzero"`
 	// Marks has the states with an accepted or a partial history, and those that read them.
 	Marks map[string]Mark `json:"marks,omitempty"`
 	// Unrepeatable has the last change of each kind that a rebuild of a state would undo.
@@ -43,4 +41,18 @@ type History struct {
 	WindowsSince map[string]time.Time `json:"windows_since,omitempty"`
 	// SinkHistories is keyed by the name of a sink.
 	SinkHistories map[string]SinkHistory `json:"sink_histories,omitempty"`
+
+	Suspicions
+}
+
+// Suspicions is what earlier releases have recorded about results that may be wrong. Only package upgrade reads it, and
+// the next History lacks it. A list is empty but not nil once all its states have been rebuilt.
+type Suspicions struct {
+	Split            []string `json:"split,omitempty"`
+	MixedFrames      []string `json:"mixed_frames,omitzero"`
+	MisreadValues    []string `json:"misread_values,omitzero"`
+	MixedJoins       []string `json:"mixed_joins,omitzero"`
+	MisorderedTables []string `json:"misordered_tables,omitzero"`
+	// CallsUnmarshalers says that Go values were read through unmarshalers that have no marshaler.
+	CallsUnmarshalers bool `json:"calls_unmarshalers,omitempty"`
 }

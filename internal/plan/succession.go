@@ -8,7 +8,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
-// Succession compares the queries over streams in two definitions of a pipeline in SQL: see package compile/succession.
+// Succession compares the queries over streams in two definitions of a pipeline in SQL: see package change/succession.
 type Succession interface {
 	// Inherit returns those queries of is whose plans must change to fit the stored rows, with their new plans. The rebuilt
 	// queries need not fit.

@@ -73,8 +73,6 @@ type RowTask interface {
 type TaskContext struct {
 	// Batch has the txid, the timestamp and the random seed.
 	Batch *batch.Batch
-	// Legacy holds the old behaviours that the batch reproduces.
-	Legacy Legacy
 	// Partition is the partition of a source task. It is zero in later stages.
 	Partition batch.Partition
 	// PartitionColumns are the values that the directories of a source task's file have for the columns that it lacks.

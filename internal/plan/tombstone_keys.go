@@ -1,10 +1,9 @@
 package plan
 
 // A table in SQL can take the primary key of a tombstone from the record's key only if all its records are keyed that
-// way. It therefore checks each record. A table that has read unchecked records, as those of release d8447103 have,
-// rejects tombstones until a migration rebuilds it.
+// way. It therefore checks each record.
 
-// CheckedKeys is in the definition of a source whose record keys have all been compared with their primary keys. The
+// CheckedKeys is in the definition of a source whose record keys are compared with their primary keys. The
 // plan's text does not show it.
 var CheckedKeys = Setting{Name: "record keys", Value: "checked", Optional: true}
 
@@ -13,9 +12,6 @@ const DeclaredKeys = "tombstone_keys"
 
 // ChecksKeys reports whether a source has the setting CheckedKeys.
 func ChecksKeys(source Part) bool { return source.Setting(CheckedKeys.Name) != "" }
-
-// UncheckedKeys returns the name by which Choices.Outdated lists a table that has read unchecked records.
-func UncheckedKeys(table string) string { return "record keys of " + table }
 
 // RecordKeysState returns the name of the engine's state that holds what the checks of a table have found.
 func RecordKeysState(table string) string { return "_record_keys." + table }

@@ -8,8 +8,8 @@ import (
 // Total describes the only row of an aggregate without groups. As in SQL, that row exists also while the aggregate has
 // no input rows. It is then said to be vacant.
 //
-// From semantics version 3, the first batch of a run visits the key, and so does each batch that has work for the
-// exchange. An Operator is called for it, with or without deltas, and must change nothing if the row is up to date.
+// The first batch of a run visits the key, and so does each batch that has work for the exchange.
+// An Operator is called for it, with or without deltas, and must change nothing if the row is up to date.
 // Without an operator, the state gets its Zero if the key is absent, so it must not be Mergeable.
 type Total struct {
 	// Key is the encoded key of the row.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
 // Warning is a sign that the pipeline misreads its input although no row is rejected. No result depends on it.
@@ -71,7 +71,7 @@ func ImplausibleTime(t time.Time) (text string, implausible bool) {
 	for _, nanosPerSecond := range [...]int64{1e6, 1e3, 1} {
 		if s := t.UnixNano() / nanosPerSecond; year2000 <= s && s < year2100 {
 			return fmt.Sprintf("times such as %s are implausible; with a unit %s times as large it would be %s",
-				TimeText(t.UnixNano()), humanize.Int(1e9/nanosPerSecond), TimeText(s*1e9)), true
+				TimeText(t.UnixNano()), phrase.Int(1e9/nanosPerSecond), TimeText(s*1e9)), true
 		}
 	}
 	return "", false

@@ -62,7 +62,7 @@ func (l Live) withDefaults() Live {
 // Record saves in dir the records that Live reads, for use with Recorded. It replaces an earlier recording.
 func Record(t testing.TB, build func() *engine.Pipeline, dir string, l Live) {
 	t.Helper()
-	pl, err := planOf(build())
+	pl, err := build().Plan()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +78,7 @@ func Record(t testing.TB, build func() *engine.Pipeline, dir string, l Live) {
 func (l Live) verify(t testing.TB, build func() *engine.Pipeline, check *retest.Check) (string, error) {
 	t.Helper()
 	ctx := t.Context()
-	pl, err := planOf(build())
+	pl, err := build().Plan()
 	if err != nil {
 		return "", err
 	}

@@ -62,7 +62,7 @@ func (dir Recorded) verify(t testing.TB, build func() *engine.Pipeline, check *r
 
 func (r recordedAt) verify(t testing.TB, build func() *engine.Pipeline, check *retest.Check) (string, error) {
 	t.Helper()
-	pl, err := planOf(build())
+	pl, err := build().Plan()
 	if err != nil {
 		return "", err
 	}

@@ -24,7 +24,6 @@ import (
 	"github.com/tridentd/tridentd/internal/operate/retest"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/replay"
 )
@@ -45,7 +44,7 @@ type Input interface {
 // again in a child process, up to this call, unless the environment has TRIDENTD_TEST_IN_PROCESS=1.
 func Verify(t testing.TB, build func() *engine.Pipeline, in Input) {
 	t.Helper()
-	check := retest.Begin(t, func() (*plan.Plan, error) { return planOf(build()) })
+	check := retest.Begin(t, func() (*plan.Plan, error) { return build().Plan() })
 	if check == nil {
 		return
 	}
@@ -101,5 +100,3 @@ func (dir Ledger) verify(t testing.TB, build func() *engine.Pipeline, _ *retest.
 func errNoInput(what string) error {
 	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "verify", errors.New(what), "give the test input that has records: without any, nothing is proved")
 }
-
-func planOf(p *engine.Pipeline) (*plan.Plan, error) { return released.Unwrap(p.Plan()) }

@@ -15,7 +15,7 @@ const remedyRealClock = "correct the event times, or allow them with engine.Futu
 // checkInput logs what the batches reject, and fails the test if they leave nothing to compare. It runs them once more.
 func checkInput(t testing.TB, build func() *engine.Pipeline, in *scripted.Input, setClock string) error {
 	t.Helper()
-	rejections, err := in.Rejections(t.Context(), func() (*plan.Plan, error) { return planOf(build()) })
+	rejections, err := in.Rejections(t.Context(), func() (*plan.Plan, error) { return build().Plan() })
 	if err != nil {
 		return err
 	}
@@ -26,7 +26,7 @@ func checkInput(t testing.TB, build func() *engine.Pipeline, in *scripted.Input,
 // checkLedger is like checkInput for the batches that a store has committed.
 func checkLedger(t testing.TB, build func() *engine.Pipeline, db *pebblestate.DB) error {
 	t.Helper()
-	pl, err := planOf(build())
+	pl, err := build().Plan()
 	if err != nil {
 		return err
 	}

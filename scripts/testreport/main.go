@@ -3,6 +3,8 @@
 // names, for scripts/test to summarize:
 //
 //	pass|fail|skip <tab> seconds <tab> package <tab> test
+//
+// With -exec, it runs a test binary for the flag -exec of go test, and prints how the binary ended if it failed.
 package main
 
 import (
@@ -18,8 +20,11 @@ import (
 )
 
 func main() {
+	if len(os.Args) > 2 && os.Args[1] == "-exec" {
+		os.Exit(execute(os.Args[2:], os.Stdout))
+	}
 	if len(os.Args) != 2 {
-		fmt.Fprintln(os.Stderr, "usage: go test -json ... | testreport RESULTS")
+		fmt.Fprintln(os.Stderr, "usage: go test -json -exec 'testreport -exec' ... | testreport RESULTS")
 		os.Exit(2)
 	}
 	results, err := os.OpenFile(os.Args[1], os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
@@ -54,6 +59,9 @@ type suite struct {
 	name         string
 	out, results io.Writer
 	running      map[string]*test
+	// passed is the test whose "--- PASS" line came last. go test attributes all output to it until another test
+	// reports, including the message with which the process dies.
+	passed string
 }
 
 func report(in io.Reader, out, results io.Writer) error {
@@ -92,12 +100,15 @@ func (s *suite) handle(e event) {
 	case "output":
 		switch {
 		case strings.HasPrefix(e.Output, "=== "), strings.HasPrefix(e.Output, "? "), e.Output == "PASS\n":
-		case t != nil:
+		case strings.HasPrefix(strings.TrimSpace(e.Output), "--- PASS: "+e.Test+" ("):
+			s.passed = e.Test
+		case t != nil && e.Test != s.passed:
 			t.output = append(t.output, e)
 		default:
 			fmt.Fprint(s.out, e.Output)
 		}
 	case "pass", "fail", "skip":
+		s.passed = ""
 		switch {
 		case name == "": // a panic or a timeout ends the package before its tests
 			for _, name := range slices.Sorted(maps.Keys(s.running)) {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"io"
 	"strings"
 	"testing"
 )
@@ -46,5 +47,33 @@ func TestReport(t *testing.T) {
 	want = "pass\t1.0\tp\tTestGood\nfail\t2.0\tq\tTestBad\nfail\t0.0\tq\tTestGood\n"
 	if results.String() != want {
 		t.Errorf("results:\n%s\nwant:\n%s", &results, want)
+	}
+}
+
+// go test attributes the last output of a process to the test that reported last, and then reports that test as passed.
+func TestReportKeepsOutputAfterAPass(t *testing.T) {
+	for _, passed := range []string{"TestOther", "TestKilled/sub"} {
+		var in strings.Builder
+		for _, e := range []event{
+			{Action: "run", Test: "TestKilled"},
+			{Action: "run", Test: passed},
+			{Action: "output", Test: passed, Output: "a log line\n"},
+			{Action: "output", Test: passed, Output: "--- PASS: " + passed + " (1.00s)\n"},
+			{Action: "output", Test: passed, Output: "panic: in another goroutine\n"},
+			{Action: "pass", Test: passed},
+			{Action: "fail"},
+		} {
+			e.Package = "p"
+			if err := json.NewEncoder(&in).Encode(e); err != nil {
+				t.Fatal(err)
+			}
+		}
+		var out strings.Builder
+		if err := report(strings.NewReader(in.String()), &out, io.Discard); err != nil {
+			t.Fatal(err)
+		}
+		if want := "panic: in another goroutine\n--- FAIL: TestKilled (did not finish)\n"; out.String() != want {
+			t.Errorf("after %s has passed, the output is:\n%s\nwant:\n%s", passed, &out, want)
+		}
 	}
 }

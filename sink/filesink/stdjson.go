@@ -7,7 +7,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/jsontag"
 	"github.com/tridentd/tridentd/internal/client/ownoutput"
 	"github.com/tridentd/tridentd/internal/format/hive"
-	"github.com/tridentd/tridentd/sink"
 )
 
 // StdJSON writes each value as a line that encoding/json marshals. dir is as for [JSON].
@@ -24,13 +23,4 @@ func (t Target[T]) Warnings() []string {
 		return nil
 	}
 	return jsontag.Disagreements(reflect.TypeFor[T]())
-}
-
-// InitialEncoder returns Encode as it was in the first release, where [JSON] also wrote fields tagged json:"-". The
-// engine uses it to reproduce the batches that release recorded.
-func (t Target[T]) InitialEncoder() func(T, *sink.Record) error {
-	if enc, err := codec.EncodeRow[T](); err == nil && t.form == "" {
-		t.encode = enc
-	}
-	return t.Encode
 }

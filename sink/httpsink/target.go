@@ -128,15 +128,6 @@ func (t Target[T]) Encode(v T, r *sink.Record) (err error) {
 	return err
 }
 
-// InitialEncoder returns Encode as it was in the first release, where [JSON] also wrote fields tagged json:"-". The
-// engine uses it to reproduce the batches that release recorded.
-func (t Target[T]) InitialEncoder() func(T, *sink.Record) error {
-	if enc, err := codec.EncodeRow[T](); err == nil && !t.std {
-		t.encode = enc
-	}
-	return t.Encode
-}
-
 // Open returns the sink of one run. It does not connect.
 func (t Target[T]) Open(pipeline, name string, env emitter.Env) (sink.Sink, error) {
 	if t.err != nil {

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/logging"
 	"github.com/tridentd/tridentd/internal/base/phrase"
-	"github.com/tridentd/tridentd/internal/base/statuslog"
 	"github.com/tridentd/tridentd/sink"
 )
 
@@ -41,7 +41,7 @@ func (s *Sink) followGrowth(ctx context.Context, topic string) {
 		s.watch.pin(topic)
 		return
 	case rules.denied:
-		statuslog.Warn(s.log, statuslog.Warning{
+		logging.Warn(s.log, logging.Warning{
 			Subject: s.cfg.subject(topic, "partitions"),
 			Text: "the topic has gained partitions, and the sink may not read whether it is compacted; it uses them, " +
 				"so a compacted topic keeps the earlier record of each key that moves",
@@ -89,7 +89,7 @@ func (w *lossWatch) pin(topic string) {
 	w.setLayout(topic, l)
 	w.warnOfGrowth(topic)
 	if l.Moved {
-		statuslog.Warn(w.cfg.Logger, statuslog.Warning{
+		logging.Warn(w.cfg.Logger, logging.Warning{
 			Subject: w.cfg.subject(topic, "tombstones"),
 			Text: "the topic gained partitions before the sink's first tombstone, so its tombstones can miss the rows " +
 				"from before that",
@@ -119,7 +119,7 @@ func (w *lossWatch) warnOfGrowth(topic string) {
 	}
 	l.warned = true
 	w.setLayout(topic, l)
-	statuslog.Warn(w.cfg.Logger, statuslog.Warning{
+	logging.Warn(w.cfg.Logger, logging.Warning{
 		Subject: w.cfg.subject(topic, "partitions"),
 		Text: fmt.Sprintf("the topic has grown to %d partitions; the sink keeps its keys in the first %d, "+
 			"so that updates and tombstones reach their rows", l.partitions, l.KeyPartitions),

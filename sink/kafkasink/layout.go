@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/logging"
 	"github.com/tridentd/tridentd/internal/base/phrase"
-	"github.com/tridentd/tridentd/internal/base/statuslog"
 	"github.com/tridentd/tridentd/internal/client/kafkaconn"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 )
@@ -204,7 +204,7 @@ func (w *lossWatch) dropTails(topic string, partitions int32) {
 // stays, so that a later run finds the loss too. REQUIRES: w.mu is held.
 func (w *lossWatch) noteRecreated(topic, id string) {
 	written := w.layouts[topic].written
-	warning := statuslog.Warning{
+	warning := logging.Warning{
 		Subject: w.cfg.subject(topic, "output"),
 		Text:    "the topic was deleted and recreated, so it lacks the sink's earlier output",
 		Remedy:  phrase.Plain("check whether its consumers had read that output"),
@@ -219,7 +219,7 @@ func (w *lossWatch) noteRecreated(topic, id string) {
 		w.setLayout(topic, layout{storedLayout: storedLayout{ID: id}})
 	}
 	if written {
-		statuslog.Warn(w.cfg.Logger, warning)
+		logging.Warn(w.cfg.Logger, warning)
 	}
 }
 

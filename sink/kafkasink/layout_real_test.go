@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/statuslog"
+	"github.com/tridentd/tridentd/internal/base/logging"
 	"github.com/tridentd/tridentd/internal/client/kafkaconn"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/test/testenv"
@@ -35,7 +35,7 @@ func newChanging(p *topic) *changing {
 	must(p.t, err)
 	p.t.Cleanup(client.Close)
 	c := &changing{topic: p, client: client}
-	p.cfg.Logger = statuslog.Attach(hclog.NewNullLogger(), func(w statuslog.Warning) { c.warned.Store(w.Text, true) })
+	p.cfg.Logger = logging.Attach(hclog.NewNullLogger(), func(w logging.Warning) { c.warned.Store(w.Text, true) })
 	return c
 }
 

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/logging"
 	"github.com/tridentd/tridentd/internal/base/phrase"
-	"github.com/tridentd/tridentd/internal/base/statuslog"
 )
 
 // shortestRetention is the age below which a timestamp is not compared with the retention. Live output thus needs no
@@ -32,7 +32,7 @@ func (s *Sink) checkRetention(ctx context.Context, topic string, timestamp time.
 	if !rules.known {
 		limit = "Kafka's default retention of 7 days (the topic's own cannot be read)"
 	}
-	statuslog.Warn(s.log, statuslog.Warning{
+	logging.Warn(s.log, logging.Warning{
 		Subject: s.cfg.subject(topic, "retention"),
 		Text: fmt.Sprintf("a record has the timestamp %s, which is past %s; the brokers may delete such records "+
 			"within minutes, before they are read", timestamp.UTC().Format(time.RFC3339), limit),

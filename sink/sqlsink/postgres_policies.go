@@ -7,8 +7,8 @@ import (
 	"fmt"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/logging"
 	"github.com/tridentd/tridentd/internal/base/phrase"
-	"github.com/tridentd/tridentd/internal/base/statuslog"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 )
 
@@ -132,7 +132,7 @@ func (s *Sink) warnOfHiddenRows(ctx context.Context, tx *transaction, rows strin
 	if err != nil || !found.active || found.selects == allRows {
 		return err
 	}
-	statuslog.Warn(s.cfg.Logger, statuslog.Warning{
+	logging.Warn(s.cfg.Logger, logging.Warning{
 		Subject: "table " + s.cfg.Table + ", hidden rows",
 		Text:    rows + " remain if row-level security hides them from user " + found.user,
 		Remedy:  phrase.Plain("have an administrator delete any such rows; then " + remedyShowAll),

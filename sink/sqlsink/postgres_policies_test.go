@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/statuslog"
+	"github.com/tridentd/tridentd/internal/base/logging"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/sink"
@@ -150,7 +150,7 @@ func TestARefillAndARekeyWarnOfHiddenRows(t *testing.T) {
 		_, user := p.newWriter(t)
 		s := user.mirror(t)
 		warnings := 0
-		s.cfg.Logger = statuslog.Attach(s.cfg.Logger, func(statuslog.Warning) { warnings++ })
+		s.cfg.Logger = logging.Attach(s.cfg.Logger, func(logging.Warning) { warnings++ })
 		check := func(step string) {
 			p.expect(t, "SELECT count(*) FROM t WHERE v = 0", strconv.Itoa(want))
 			if warnings != want {

@@ -24,7 +24,7 @@ func TestACreatedTableShowsTheScaleOfTheQuery(t *testing.T) {
 		s.cfg.Create = true
 		s.cfg.Types = map[string]FieldType{"k": {Postgres: "numeric"}, "v": {Postgres: c.typ}}
 		scaled := sinkport.Type{Scaled: true, Scale: 2}
-		abilities{s}.SetForm(sinkport.Form{Types: map[string]sinkport.Type{"k": scaled, "v": scaled}}, nil)
+		abilities{s}.SetForm(sinkport.Form{Types: map[string]sinkport.Type{"k": scaled, "v": scaled}})
 		_, err := s.Claim(t.Context(), 1)
 		must(t, err)
 		deliver(t, s, output(1, `{"k":"1.5","v":`+c.value+`}`))

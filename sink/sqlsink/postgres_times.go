@@ -2,12 +2,12 @@ package sqlsink
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/format/jsonscan"
@@ -52,9 +52,6 @@ func timeTargetOf(from, to string) timeTarget {
 
 // timeCasts returns the conversions that a form needs for some columns.
 func timeCasts(form sinkport.Form, columns []Column) (casts []timeCast, err error) {
-	if form.Outdated {
-		return nil, nil
-	}
 	zone := time.UTC
 	if form.Zone != "" {
 		if zone, err = pgtext.LoadZone(form.Zone); err != nil {
@@ -166,28 +163,27 @@ func (s *Sink) respellYearZero() (found bool) {
 }
 
 // SetForm implements sinkport.Formed.
-func (s abilities) SetForm(form sinkport.Form, remedy phrase.Phrase) {
+func (s abilities) SetForm(form sinkport.Form) {
 	s.form = form
 	s.cfg.scales = scalesOf(form)
-	s.correction = remedy
 }
 
-// warnOfUnconvertedTimes names the columns for which an outdated sink ignores the pipeline's time zone.
-func (s *Sink) warnOfUnconvertedTimes() {
-	if !s.form.Outdated || s.form.Zone == "" {
-		return
+// ZonedColumns implements sinkport.Zoned.
+func (s abilities) ZonedColumns(ctx context.Context) (names []string, _ error) {
+	if s.cfg.URL == "" || s.form.Zone == "" {
+		return nil, nil
 	}
-	var columns []string
-	for _, c := range s.shape.columns {
+	fit, err := s.fitTable(ctx, s.db)
+	if err != nil {
+		return nil, err
+	}
+	for _, c := range fit.columns {
 		from := s.form.Types[c.Name].Postgres
-		// In UTC only dates can differ. They have no offset, so the server reads them in its own zone.
-		differs := s.form.Zone != time.UTC.String() || strings.HasPrefix(from, "date")
-		if differs && timeTargetOf(from, c.BaseType()) != 0 {
-			columns = append(columns, c.Name)
+		// In UTC only dates depend on the zone. They have no offset, so the server would read them in its own zone.
+		depends := s.form.Zone != time.UTC.String() || strings.HasPrefix(from, "date")
+		if depends && timeTargetOf(from, c.BaseType()) != 0 {
+			names = append(names, c.Name)
 		}
 	}
-	if len(columns) > 0 {
-		s.cfg.Logger.Warn(sinkport.OutdatedWarning, "corrections", sinkport.SinkZone, "table", s.cfg.Table,
-			"columns", strings.Join(columns, ", "), "remedy", s.correction)
-	}
+	return names, nil
 }

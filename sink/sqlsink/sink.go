@@ -31,11 +31,10 @@ type Sink struct {
 	found   []jsonscan.Field  // the fields of the record that was scanned last
 	names   [][]byte          // the names of those fields, as JSON strings
 
-	form       sinkport.Form
-	correction phrase.Phrase // the remedy to report if form is outdated
-	former     sinkport.Form // see sinkport.Rekeyer
-	rekeyedAt  batch.Txid
-	lockWait   time.Duration // see sinkport.LockLimiter; zero without a limit
+	form      sinkport.Form
+	former    sinkport.Form // see sinkport.Rekeyer
+	rekeyedAt batch.Txid
+	lockWait  time.Duration // see sinkport.LockLimiter; zero without a limit
 
 	// These change only during the first claims of the pipeline's sinks: see shared_table.go.
 	connection string // equal for the sinks that can use each other's connection
@@ -235,7 +234,6 @@ func (s *Sink) claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 	s.claimed = true
 	s.progress = p
 	s.shape = shape
-	s.warnOfUnconvertedTimes()
 	s.meetEarlier()
 	return p, nil
 }

@@ -20,6 +20,7 @@ import (
 // Target is an engine.Target that writes a stream's values to a table, one transaction per batch. Each column takes the
 // field of the same name, as codec.JSON spells it: in snake_case, or as tagged. Its methods return modified copies.
 type Target[T any] struct {
+	sqlTable
 	tableKey
 	destination
 
@@ -30,6 +31,8 @@ type Target[T any] struct {
 }
 
 type destination = ownoutput.Destination
+
+type sqlTable = sinkport.SQLTable
 
 type tableKey = sinkport.TableKey
 
@@ -60,7 +63,10 @@ func newTarget[T any](cfg Config) Target[T] {
 	} else {
 		err = missing[T](&cfg)
 	}
-	return Target[T]{destination: ownoutput.InDatabase(cfg.Path), cfg: cfg, encode: enc, err: err}
+	return Target[T]{
+		sqlTable: sinkport.NewSQLTable(cfg.URL, cfg.Table), destination: ownoutput.InDatabase(cfg.Path),
+		cfg: cfg, encode: enc, err: err,
+	}
 }
 
 // missing returns an error if the struct T has no field for one of the columns. It cannot check other types, such as
@@ -98,9 +104,6 @@ func (t Target[T]) PasswordFile(path string) Target[T] { t.cfg.PasswordFile = pa
 
 // Describe names the table and what is written to it.
 func (t Target[T]) Describe() string { return t.cfg.Describe() }
-
-// PostgresTable returns the URL, which is empty for another database, and the table. It is for this module's own use.
-func (t Target[T]) PostgresTable() (url, table string) { return t.cfg.URL, t.cfg.Table }
 
 // Encode converts a value to a record.
 func (t Target[T]) Encode(v T, r *sink.Record) (err error) {

@@ -2,7 +2,8 @@ package spectest
 
 import (
 	"strings"
-	"unicode/utf8"
+
+	"github.com/mattn/go-runewidth"
 
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/spec"
@@ -78,7 +79,7 @@ func (d *difference) text(title string) string {
 	width := make([]int, len(head))
 	for _, line := range d.lines {
 		for i, c := range line {
-			width[i] = max(width[i], utf8.RuneCountInString(c))
+			width[i] = max(width[i], runewidth.StringWidth(c))
 		}
 	}
 	var b strings.Builder
@@ -93,8 +94,8 @@ func (d *difference) text(title string) string {
 				text = c + " "
 				continue
 			}
-			w := max(width[i], utf8.RuneCountInString(head[i]))
-			text += c + strings.Repeat(" ", w-utf8.RuneCountInString(c)) + "  "
+			w := max(width[i], runewidth.StringWidth(head[i]))
+			text += runewidth.FillRight(c, w) + "  "
 		}
 		b.WriteString("\n  " + strings.TrimRight(text, " "))
 	}

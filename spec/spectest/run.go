@@ -11,7 +11,6 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/spec"
@@ -33,7 +32,7 @@ type run struct {
 
 func newRun(p *spec.Pipeline, test *spec.Test) (*run, error) {
 	r := &run{p: p, test: test, tables: map[string]func(plan.Env) (emitter.Emitter, error){}, outputs: scripted.Outputs{}}
-	pl, err := released.Unwrap(p.Plan())
+	pl, err := p.Plan()
 	if err != nil {
 		return nil, err
 	}
@@ -120,7 +119,7 @@ func (r *run) newScript() (*scripted.Script, error) {
 
 // build returns a new plan of the pipeline that uses the test's static tables and times.
 func (r *run) build() (*plan.Plan, error) {
-	pl, err := released.Unwrap(r.p.Plan())
+	pl, err := r.p.Plan()
 	if err != nil {
 		return nil, err
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/client/ownoutput"
+	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/sqlsink"
@@ -18,17 +19,22 @@ import (
 
 // Store is an engine.Outside that writes states to a SQL database. Its methods return modified copies.
 type Store struct {
+	sqlTable
 	destination
 
 	cfg     sqlsink.Config
 	expires bool
 }
 
+type sqlTable = sinkport.SQLTable
+
 type destination = ownoutput.Destination
 
 // Postgres returns the database at a URL (postgres://user:password@host:port/database?sslmode=…) or a connection string
 // (host=… user=…).
-func Postgres(url string) Store { return Store{cfg: sqlsink.Config{URL: url}} }
+func Postgres(url string) Store {
+	return Store{sqlTable: sinkport.NewSQLTable(url, ""), cfg: sqlsink.Config{URL: url}}
+}
 
 // SQLite returns the database in a file, which is created if missing. A relative path is resolved against the pipeline
 // file, if any, or else the working directory.
@@ -40,7 +46,11 @@ func SQLite(path string) Store {
 func Database(d sqlsink.Dialect) Store { return Store{cfg: sqlsink.Config{Dialect: d}} }
 
 // Table sets the table's name, or schema.table outside the user's default schema. The default is the state's name.
-func (s Store) Table(name string) Store { s.cfg.Table = name; return s }
+func (s Store) Table(name string) Store {
+	s.cfg.Table = name
+	s.sqlTable = sinkport.NewSQLTable(s.cfg.URL, name)
+	return s
+}
 
 // PasswordFile sets the file with the PostgreSQL password, which is reread for each connection. A relative path is
 // resolved as for [SQLite].
@@ -58,10 +68,6 @@ func (s Store) DeleteExpired() Store { s.expires = true; return s }
 
 // Expires reports whether rows of windows are deleted when their retention ends.
 func (s Store) Expires() bool { return s.expires }
-
-// PostgresTable returns the URL, which is empty for another database, and the table if one is named. It is for this
-// module's own use.
-func (s Store) PostgresTable() (url, table string) { return s.cfg.URL, s.cfg.Table }
 
 // config returns the settings for a state.
 func (s Store) config(pipeline, dir string, schema state.Schema) (sqlsink.Config, error) {

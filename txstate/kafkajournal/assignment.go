@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tridentd/tridentd/internal/client/fabric"
+	"github.com/tridentd/tridentd/internal/cluster/fabric"
 )
 
 // assignor plans one generation of a cluster's group. The sticky balancer assigns the ledger's partition, and

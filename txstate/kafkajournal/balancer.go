@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tridentd/tridentd/internal/client/fabric"
+	"github.com/tridentd/tridentd/internal/cluster/fabric"
 )
 
 // balancer is the cooperative balancer of a cluster, restricted to the workers that fabric.Elect chooses. Each

@@ -15,7 +15,7 @@ import (
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
-	"github.com/tridentd/tridentd/internal/client/fabric"
+	"github.com/tridentd/tridentd/internal/cluster/fabric"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -30,9 +30,11 @@ type kafkaFabric struct {
 	ledger, slots, exchange *layout
 }
 
-// Fabric connects a process to a cluster, without I/O. The engine calls it; it is not part of the supported API.
-func (p Place) Fabric(o fabric.Options) (fabric.Fabric, error) {
-	f, err := p.fabric(o)
+// host implements fabric.Host.
+type host struct{ place Place }
+
+func (h host) Fabric(o fabric.Options) (fabric.Fabric, error) {
+	f, err := h.place.fabric(o)
 	if err != nil {
 		return nil, err
 	}
@@ -100,12 +102,12 @@ func (f *kafkaFabric) Slot(slot int) (txstate.Journal, error) {
 	return j, nil
 }
 
-// Offer implements fabric.Versioned.
+// Offer implements fabric.Fabric.
 func (f *kafkaFabric) Offer(o fabric.Offer) {
 	f.group.balancer.update(func(c *fabric.Candidate) bool { return c.Propose(o) })
 }
 
-// SetMemo implements fabric.Versioned.
+// SetMemo implements fabric.Fabric.
 func (f *kafkaFabric) SetMemo(memo string) {
 	f.group.balancer.update(func(c *fabric.Candidate) bool {
 		c.Memo = memo
@@ -113,16 +115,16 @@ func (f *kafkaFabric) SetMemo(memo string) {
 	})
 }
 
-// Memo implements fabric.Versioned.
+// Memo implements fabric.Fabric.
 func (f *kafkaFabric) Memo() string { return f.group.balancer.candidate().Memo }
 
-// SetStored implements fabric.Versioned.
+// SetStored implements fabric.Fabric.
 func (f *kafkaFabric) SetStored(s fabric.Stored) { f.group.balancer.stored.Store(&s) }
 
-// Standing implements fabric.Versioned.
+// Standing implements fabric.Fabric.
 func (f *kafkaFabric) Standing() fabric.Standing { return new(f.group.balancer.candidate()).Standing() }
 
-// Yield implements fabric.Versioned.
+// Yield implements fabric.Fabric.
 func (f *kafkaFabric) Yield() {
 	f.group.balancer.update(func(c *fabric.Candidate) bool {
 		was := c.Yields
@@ -238,10 +240,8 @@ func (a *alarm) raise(err error) {
 	a.c <- err
 }
 
-// CheckFabric checks the settings of a cluster's topics and the user's permissions, without disturbing its workers.
-// Check covers the ledger. The engine calls it; it is not part of the supported API.
-func (p Place) CheckFabric(ctx context.Context, o fabric.Options) []doctor.Finding {
-	f, err := p.fabric(o)
+func (h host) CheckFabric(ctx context.Context, o fabric.Options) []doctor.Finding {
+	f, err := h.place.fabric(o)
 	if err != nil {
 		return []doctor.Finding{doctor.Of("cluster", err)}
 	}

@@ -15,22 +15,22 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter/kafka"
-	"github.com/tridentd/tridentd/internal/client/fabric"
-	"github.com/tridentd/tridentd/internal/client/fabric/fabrictest"
+	"github.com/tridentd/tridentd/internal/cluster/fabric"
+	"github.com/tridentd/tridentd/internal/cluster/fabric/fabrictest"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
 // opener gives impatient processes the brokers' shortest session timeout.
 func opener(t *testing.T, brokers []string, pipeline string, shortest time.Duration) fabrictest.Open {
-	return func(slots int, fingerprint string, impatient bool) fabric.Versioned {
+	return func(slots int, fingerprint string, impatient bool) fabric.Fabric {
 		place := New(kafka.Config{Brokers: brokers, Timeout: time.Minute}).Lease(time.Minute)
 		if impatient {
 			place = place.Lease(shortest)
 		}
 		fingerprint, version, _ := strings.Cut(fingerprint, "/")
-		f, err := place.Fabric(fabric.Options{Pipeline: pipeline, Slots: slots, Fingerprint: fingerprint, Version: version})
+		f, err := fabric.HostOf(place).Fabric(fabric.Options{Pipeline: pipeline, Slots: slots, Fingerprint: fingerprint, Version: version})
 		must(t, err)
-		return f.(fabric.Versioned)
+		return f
 	}
 }
 
@@ -272,7 +272,7 @@ func TestCheckFabric(t *testing.T) {
 	says := func(topic string, level doctor.Level, text string) {
 		t.Helper()
 		o := fabric.Options{Pipeline: s.pipeline, Slots: 2}
-		found := New(kafka.Config{Brokers: c.ListenAddrs()}).CheckFabric(t.Context(), o)
+		found := fabric.HostOf(New(kafka.Config{Brokers: c.ListenAddrs()})).CheckFabric(t.Context(), o)
 		for _, f := range found {
 			if strings.HasSuffix(f.Subject, topic) && f.Level == level && strings.Contains(f.Text, text) {
 				return

@@ -24,6 +24,7 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/emitter/kafka"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/unexported"
 	"github.com/tridentd/tridentd/internal/client/kafkaconn"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -40,20 +41,29 @@ func Name(pipeline string) string { return "tridentd." + pipeline + ".journal" }
 
 // Place is a Kafka cluster that holds journals: an engine.JournalPlace. Its methods return changed copies.
 type Place struct {
+	forClusters
+
 	cluster kafka.Config
 	lease   time.Duration
 	err     error
 }
 
+// forClusters holds the host of a Place, for fabric.HostOf.
+type forClusters = unexported.Field
+
 // New returns the place in a cluster. Only the connection settings of cluster are used.
-func New(cluster kafka.Config) Place { return Place{cluster: cluster, lease: DefaultLease} }
+func New(cluster kafka.Config) Place { return Place{cluster: cluster}.Lease(DefaultLease) }
 
 // Unavailable returns a place that fails with err when it is opened or checked. A pipeline can still be built with it.
-func Unavailable(err error) Place { return Place{lease: DefaultLease, err: err} }
+func Unavailable(err error) Place { return Place{err: err}.Lease(DefaultLease) }
 
 // Lease sets the session timeout of the group that elects the leader (session.timeout.ms). No result depends on it,
 // but one that is too short lets a pause cause a failover.
-func (p Place) Lease(d time.Duration) Place { p.lease = d; return p }
+func (p Place) Lease(d time.Duration) Place {
+	p.lease = d
+	p.forClusters = unexported.New(host{p})
+	return p
+}
 
 // Describe implements engine.JournalPlace.
 func (p Place) Describe() (string, error) {

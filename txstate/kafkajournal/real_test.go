@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tridentd/tridentd/internal/client/fabric/fabrictest"
+	"github.com/tridentd/tridentd/internal/cluster/fabric/fabrictest"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/txstate/txstatetest"
 )

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Regenerates migrate/storm/testdata/two-streams by running Fixture.java in a real Storm.
+# Regenerates internal/client/storm/testdata/two-streams by running Fixture.java in a real Storm.
 # Starts its own ZooKeeper, and its own Kafka unless TRIDENTD_TEST_KAFKA names one.
 set -euo pipefail
 ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
@@ -20,7 +20,7 @@ if [[ -z $BOOTSTRAP ]]; then
   "$servers/kafka.sh" start --port auto --dir "$work/kafka"
   BOOTSTRAP=$("$servers/kafka.sh" address --dir "$work/kafka")
 fi
-export ZK BOOTSTRAP OUT=$ROOT/migrate/storm/testdata/two-streams POLL_RECORDS=10 PENDING=1
+export ZK BOOTSTRAP OUT=$ROOT/internal/client/storm/testdata/two-streams POLL_RECORDS=10 PENDING=1
 mkdir -p "$OUT"
 opens=()
 for p in java.lang java.util java.util.concurrent java.nio sun.nio.ch; do opens+=("--add-opens=java.base/$p=ALL-UNNAMED"); done

@@ -2,7 +2,11 @@
 // part of the public API.
 package aggport
 
-import "reflect"
+import (
+	"reflect"
+
+	"github.com/tridentd/tridentd/internal/base/aggcell"
+)
 
 // Typed is implemented by the tables of package agg.
 type Typed interface{ StoredTypes() Types }
@@ -14,7 +18,7 @@ type Types struct {
 	// Values has the argument of each built-in aggregate.
 	Values []Value
 	// Rewrite returns a value or a delta with its cells edited.
-	Rewrite func(cells []byte, e Edit) ([]byte, error)
+	Rewrite func(cells []byte, e aggcell.Edit) ([]byte, error)
 	// FoldsTo reports whether the deltas, applied to start, give the accumulator want. start may be nil. Only a fold
 	// has this function.
 	FoldsTo func(want, start []byte, deltas [][]byte) (bool, error)
@@ -24,6 +28,8 @@ type Types struct {
 type Value struct {
 	Type   reflect.Type // nil if the aggregate's column describes it
 	Hashed bool         // the cell has only hashes of the values
+	// Listed has the types in the aggregate's result, if that is a list.
+	Listed []reflect.Type
 }
 
 // KeptBy returns the arguments of an accumulator or of a struct of accumulators, and nil for any other type. Package
@@ -32,15 +38,3 @@ var KeptBy func(reflect.Type) []Value
 
 // Undoing is implemented by a table that needs memory to undo a failed call.
 type Undoing interface{ UndoBytes() int }
-
-// Edit says how cells are rewritten. Each function returns the new encoding of a value.
-type Edit struct {
-	Result, Input func([]byte) ([]byte, error)
-
-	// The remaining fields are for built-in aggregates. Values and Origins have an element for each of the new cells.
-	Values  []func([]byte) ([]byte, error)
-	Origins []int // the cell's previous position, or -1 for a new one
-	Dropped []int // the previous positions of the cells to delete, none of which is a list
-	// OnlyLists says that the cells are only those of collect, as agg.CutLists returns them.
-	OnlyLists bool
-}

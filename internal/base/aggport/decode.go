@@ -5,13 +5,11 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/shape"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/state"
 )
-
-// Results returns the results of cells, which must be n. Package agg sets it.
-var Results func(cells []byte, n int) ([]value.Value, error)
 
 // customFunctions are the values of state.Column.Agg for the fields of a user's accumulator.
 var customFunctions = []string{"combine", "reduce", "fold"}
@@ -50,7 +48,7 @@ func PlainDecoder[V any](row *value.Row[V], cols []state.Column, shapes []*shape
 	}
 	row = row.From(sources...)
 	return func(cells []byte, dst *V) error {
-		results, err := Results(cells, len(cols))
+		results, err := aggcell.CountedResults(cells, len(cols))
 		if err != nil {
 			return err
 		}

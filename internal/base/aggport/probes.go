@@ -2,6 +2,8 @@ package aggport
 
 import "github.com/tridentd/tridentd/internal/base/probe"
 
-// Functions returns the user's functions in a result of WithReading, or nil if the user has implemented the
-// aggregation. Package agg sets it.
-var Functions func(aggregation any) []*probe.Function
+// Probed is implemented by the aggregations of package agg.
+type Probed interface {
+	// Probes returns a copy of the aggregation, and the user's functions in that copy. Pipelines may share the original.
+	Probes() (own any, _ []*probe.Function)
+}

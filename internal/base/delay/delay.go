@@ -1,4 +1,4 @@
-// Package delay computes the pauses between retries, and waits for a time that a context can cut short.
+// Package delay computes the pauses between retries, and has waits that a context or a limit cuts short.
 package delay
 
 import (

@@ -12,7 +12,7 @@
 // # Stored layout
 //
 // A key is state.IndexMark, the shard in two bytes, the number of the part in one, the operator's key, and the row. Parts
-// keep apart rows that are read at different times, such as the sides of a join. A weight is a count of package agg,
+// keep apart rows that are read at different times, such as the sides of a join. A weight is a count of package aggcell,
 // and is raised by a merge operand.
 package index
 

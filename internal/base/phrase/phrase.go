@@ -1,4 +1,4 @@
-// Package phrase builds messages that read correctly in SQL, YAML and Go.
+// Package phrase builds messages that read correctly in SQL, YAML and Go. It also formats their numbers and lists.
 //
 // The runtime and the connectors serve pipelines in all three languages, which name the same things differently. A
 // message therefore carries its [Subject] and each [Setting] as a value:

@@ -1,4 +1,4 @@
-// Package pool has a free list for buffers and a semaphore for goroutines.
+// Package pool has a free list for buffers, a semaphore for goroutines, and a queue of parallel jobs.
 package pool
 
 import (

@@ -29,6 +29,9 @@ var (
 	// Unfit is the remedy for a value of a database's table that the declared type cannot hold.
 	Unfit = phrase.Of("correct the value in the database and %s, or declare the column with a type that takes it, "+
 		"such as text", cmdline.Resync.Run())
+	// NameEncoding is the remedy for a record that is not UTF-8.
+	NameEncoding = phrase.Of("save the file as UTF-8, or name its encoding, as in %s",
+		phrase.Option("encoding", "windows-1252").Where("in the file settings").InGo(`file.Format.Encoding = "windows-1252"`))
 
 	runFresh        = cmdline.Run.With(cmdline.Fresh)
 	replaceStore    = cmdline.RestoreSavepoint.With(cmdline.Replace)

@@ -1,4 +1,5 @@
-// Package safetext keeps text that comes from data from acting on what displays it: a terminal or a spreadsheet.
+// Package safetext handles text that comes from outside. It decodes files that an editor has saved, and keeps data from
+// acting on what displays it: a terminal or a spreadsheet.
 package safetext
 
 import (

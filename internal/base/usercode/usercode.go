@@ -1,4 +1,5 @@
-// Package usercode finds the lines of a user's Go program in the call stack, for error messages.
+// Package usercode finds the lines of a user's Go program in the call stack, for error messages. It also marks the
+// errors of such a program that are transient.
 package usercode
 
 import (

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// HasDefaults reports whether an unmarshaler replaces the zero value of some part of a row. It tries lone unmarshalers
-// too, whatever the reading is.
+// HasDefaults reports whether an unmarshaler replaces the zero value of some part of a row. It also tries those that
+// have no marshaler, and so are never called for a stored value.
 func (l *layout) HasDefaults() bool {
 	seen := map[*JSONForm]bool{}
 	return slices.ContainsFunc(l.fields, func(f field) bool { return f.form.hasDefaults(seen) })
@@ -34,6 +34,22 @@ func (f *JSONForm) replacesZero() bool {
 	if err != nil {
 		return false
 	}
-	trip, ok := f.roundTripOf(text)
-	return ok && !bytes.Equal(trip.text, text)
+	v := reflect.New(f.Type).Elem()
+	if f.unmarshal(text, v) != nil {
+		return false
+	}
+	again, err := f.storedText(v)
+	return err == nil && !bytes.Equal(again, text)
+}
+
+// storedText returns the text that the form's reader gets for a value.
+func (f *JSONForm) storedText(v reflect.Value) ([]byte, error) {
+	if !f.isKey {
+		return jsonWriter{}.value(nil, f, v)
+	}
+	name, err := f.keyName(v)
+	if err != nil {
+		return nil, err
+	}
+	return appendJSONText(nil, name)
 }

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/mem"
-	"github.com/tridentd/tridentd/internal/base/protobytes"
 )
 
 // difference is a part of a value that has not come back.
@@ -183,8 +182,8 @@ func equalByType(was, is reflect.Value) (equal *bool, err error) {
 	switch t := was.Type(); {
 	case t == textType:
 		return sameBytes(was, is, json.Marshal), nil
-	case protobytes.IsMessage(t):
-		return sameBytes(was, is, protobytes.Marshal), nil
+	case IsProtoMessage(t):
+		return sameBytes(was, is, MarshalProto), nil
 	case t.Kind() == reflect.Struct && t.ConvertibleTo(timeType):
 		was = addressable(was.Convert(timeType))
 		is = addressable(is.Convert(timeType))

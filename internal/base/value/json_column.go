@@ -32,11 +32,20 @@ func (r *Row[T]) For(use Use) *Row[T] {
 		return r
 	}
 	other := *r
-	other.fields = slices.Clone(r.fields)
+	other.layout = r.usedAs(use)
+	return &other
+}
+
+// For is like Row.For.
+func (r *AnyRow) For(use Use) *AnyRow { return &AnyRow{r.usedAs(use)} }
+
+func (l *layout) usedAs(use Use) layout {
+	other := *l
+	other.fields = slices.Clone(l.fields)
 	for i := range other.fields {
 		other.fields[i].use = use
 	}
-	return &other
+	return other
 }
 
 // Traits returns the traits of all columns.
@@ -88,7 +97,7 @@ func (f *field) storeJSON(target reflect.Value, v Value) error {
 	if !v.IsJSON() {
 		return fmt.Errorf("%w: %s, not %s", errKind, v.kind, f.typ)
 	}
-	r := jsonReader{use: f.use, callsUnmarshalers: f.reading.CallsUnmarshalers()}
+	r := jsonReader{use: f.use}
 	if err := r.value(f.form, v.ref.Bytes(), target); err != nil {
 		return fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/jsontag"
-	"github.com/tridentd/tridentd/internal/base/protobytes"
 )
 
 // Package encoding/json does not always read what it writes. It calls a marshaler with a pointer receiver only for an
@@ -151,7 +150,7 @@ func (c *formCompiler) compile(p position) *JSONForm {
 	c.forms[p] = f
 	switch {
 	case isBuiltIn(p.Type):
-	case protobytes.IsMessage(p.Type) && !marshalsJSON(p.Type):
+	case IsProtoMessage(p.Type) && !marshalsJSON(p.Type):
 		f.message = true
 		f.traits = extendsJSON
 	default:

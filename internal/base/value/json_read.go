@@ -11,13 +11,11 @@ import (
 	"strconv"
 
 	"github.com/tridentd/tridentd/internal/base/mem"
-	"github.com/tridentd/tridentd/internal/base/protobytes"
 )
 
 // jsonReader is the inverse of jsonWriter. Its targets must be zero.
 type jsonReader struct {
-	use               Use
-	callsUnmarshalers bool // see Reading
+	use Use
 }
 
 // readStandard is json.Unmarshal.
@@ -43,8 +41,6 @@ func (r jsonReader) value(f *JSONForm, text []byte, target reflect.Value) error 
 		return f.unmarshal(text, target)
 	case isStandard && !f.quoted && !f.isKey, isBuiltIn(f.Type):
 		return readStandard(text, target)
-	case r.callsUnmarshalers && f.hasLoneUnmarshaler():
-		return f.readStable(text, target)
 	case f.Marshaler != "" && !f.Opaque:
 		return r.oneWay(f, text, target)
 	}
@@ -104,7 +100,7 @@ func (r jsonReader) parts(f *JSONForm, text []byte, target reflect.Value) (err e
 		if err := json.Unmarshal(text, &b); err != nil {
 			return err
 		}
-		return protobytes.Unmarshal(b, target.Addr().Interface())
+		return UnmarshalProto(b, target.Addr().Interface())
 	case f.isScalar():
 		if f.quoted || f.isKey && kind != reflect.String {
 			if text, err = unquoted(text); err != nil {

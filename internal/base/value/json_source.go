@@ -55,7 +55,6 @@ func (f *field) readFrom(s Source) {
 			f.cells = nil
 			return
 		}
-		cell.reading = f.reading
 		cell.readFrom(Source{Shape: s.Shape, Collects: isRanked(pointee(t))})
 		f.cells = append(f.cells, cell)
 	}
@@ -73,21 +72,17 @@ func (f *field) storeCells(target reflect.Value, list []Value) bool {
 	target = allocated(target)
 	if target.Kind() == reflect.Struct {
 		return len(list) == 2 &&
-			f.cells[0].storeListed(target.Field(0), list[0]) && f.cells[1].storeListed(target.Field(1), list[1])
+			f.cells[0].store(target.Field(0), list[0]) == nil && f.cells[1].store(target.Field(1), list[1]) == nil
 	}
 	if target.Kind() == reflect.Slice {
 		target.Set(reflect.MakeSlice(target.Type(), len(list), len(list)))
 	}
 	for i := range min(len(list), target.Len()) {
-		if !f.cells[0].storeListed(target.Index(i), list[i]) {
+		if f.cells[0].store(target.Index(i), list[i]) != nil {
 			return false
 		}
 	}
 	return true
-}
-
-func (f *field) storeListed(target reflect.Value, v Value) bool {
-	return f.store(target, v) == nil && f.rereadListed(target) == nil
 }
 
 // writtenAs returns the form that reads a text of the given shape. It returns f itself if that does.

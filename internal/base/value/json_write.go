@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/mem"
-	"github.com/tridentd/tridentd/internal/base/protobytes"
 )
 
 // maxJSONDepth stops a cycle. It is also the depth that encoding/json can read.
@@ -53,7 +52,7 @@ func (w jsonWriter) value(dst []byte, f *JSONForm, v reflect.Value) ([]byte, err
 	case f.Marshaler != "":
 		return w.marshaled(dst, f, v)
 	case f.message:
-		b, err := protobytes.Marshal(v.Addr().Interface())
+		b, err := MarshalProto(v.Addr().Interface())
 		if err != nil {
 			return dst, err
 		}

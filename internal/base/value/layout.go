@@ -43,7 +43,6 @@ type field struct {
 	message bool      // a field of kindJSON is a Protobuf message or a pointer to one, and is kept as bytes instead
 	form    *JSONForm // of a field of kindJSON
 	use     Use
-	reading *Reading
 	cells   []field // the codecs of a list's elements; see Source.Collects
 }
 

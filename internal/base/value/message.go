@@ -3,8 +3,6 @@ package value
 import (
 	"fmt"
 	"reflect"
-
-	"github.com/tridentd/tridentd/internal/base/protobytes"
 )
 
 // A generated Protobuf message is stored as one value of kind Bytes. See package protostore.
@@ -14,7 +12,7 @@ func isMessage(t reflect.Type) bool {
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
-	return protobytes.IsMessage(t)
+	return IsProtoMessage(t)
 }
 
 // appendMessage appends an addressable message, or the message that a pointer refers to. A nil pointer is null.
@@ -23,7 +21,7 @@ func appendMessage(dst []byte, v reflect.Value) ([]byte, error) {
 	if !v.IsValid() {
 		return append(dst, binNull), nil
 	}
-	b, err := protobytes.Marshal(v.Addr().Interface())
+	b, err := MarshalProto(v.Addr().Interface())
 	if err != nil {
 		return dst, err
 	}
@@ -39,7 +37,7 @@ func storeMessage(target reflect.Value, v Value) error {
 		target.Set(reflect.New(target.Type().Elem()))
 		target = target.Elem()
 	}
-	if err := protobytes.Unmarshal(v.Bytes(), target.Addr().Interface()); err != nil {
+	if err := UnmarshalProto(v.Bytes(), target.Addr().Interface()); err != nil {
 		return fmt.Errorf("%w: %s: %w", ErrCorrupt, target.Type(), err)
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"reflect"
+	"slices"
 	"testing"
 
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -11,11 +12,10 @@ import (
 
 // These apply a default, or normalize.
 type (
-	quota        struct{ Max int }
-	quotaPair    struct{ Max int }
-	quotaPointer struct{ Max int } // its marshaler is called only at some positions
-	priority     int
-	growingPair  int64 // it reads euros, but writes cents
+	quota       struct{ Max int }
+	quotaPair   struct{ Max int }
+	priority    int
+	growingPair int64 // it reads euros, but writes cents
 )
 
 func readQuota(b []byte, limit *int) error {
@@ -28,13 +28,11 @@ func readQuota(b []byte, limit *int) error {
 	return err
 }
 
-func (q *quota) UnmarshalJSON(b []byte) error        { return readQuota(b, &q.Max) }
-func (q quotaPair) MarshalJSON() ([]byte, error)     { return json.Marshal(quota(q)) }
-func (q *quotaPair) UnmarshalJSON(b []byte) error    { return readQuota(b, &q.Max) }
-func (q *quotaPointer) MarshalJSON() ([]byte, error) { return json.Marshal(quota(*q)) }
-func (q *quotaPointer) UnmarshalJSON(b []byte) error { return readQuota(b, &q.Max) }
-func (c growingPair) MarshalJSON() ([]byte, error)   { return json.Marshal(int64(c)) }
-func (c *growingPair) UnmarshalJSON(b []byte) error  { return readEuros(b, c) }
+func (q *quota) UnmarshalJSON(b []byte) error       { return readQuota(b, &q.Max) }
+func (q quotaPair) MarshalJSON() ([]byte, error)    { return json.Marshal(quota(q)) }
+func (q *quotaPair) UnmarshalJSON(b []byte) error   { return readQuota(b, &q.Max) }
+func (c growingPair) MarshalJSON() ([]byte, error)  { return json.Marshal(int64(c)) }
+func (c *growingPair) UnmarshalJSON(b []byte) error { return readEuros(b, c) }
 
 func (p *priority) UnmarshalJSON(b []byte) error {
 	err := json.Unmarshal(b, (*int)(p))
@@ -48,16 +46,10 @@ type sealedQuota struct{ limit int }
 func (q sealedQuota) MarshalJSON() ([]byte, error)  { return json.Marshal(quota{q.limit}) }
 func (q *sealedQuota) UnmarshalJSON(b []byte) error { return readQuota(b, &q.limit) }
 
-func oldReading() *value.Reading {
-	r := new(value.Reading)
-	r.Choose(true)
-	return r
-}
-
 // storedAndRead returns a pointer to what a cell makes of v.
-func storedAndRead(t *testing.T, v any, r *value.Reading) any {
+func storedAndRead(t *testing.T, v any) any {
 	t.Helper()
-	cell := valid(value.AnyCellOf(reflect.TypeOf(v))).With(r)
+	cell := valid(value.AnyCellOf(reflect.TypeOf(v)))
 	back := reflect.New(reflect.TypeOf(v)).Interface()
 	var stored []byte
 	var err error
@@ -71,8 +63,8 @@ func storedAndRead(t *testing.T, v any, r *value.Reading) any {
 	return back
 }
 
-// expectAsStandard compares with encoding/json, which is how release 8657f48b has stored and read a value.
-func expectAsStandard(t *testing.T, r *value.Reading, values []any) {
+// expectAsStandard compares with encoding/json.
+func expectAsStandard(t *testing.T, values []any) {
 	t.Helper()
 	for _, v := range values {
 		if valid(value.AnyCellOf(reflect.TypeOf(v))).Fields()[0].Form == nil { // a scalar column has no methods
@@ -80,17 +72,15 @@ func expectAsStandard(t *testing.T, r *value.Reading, values []any) {
 		}
 		want := reflect.New(reflect.TypeOf(v)).Interface()
 		valid(0, json.Unmarshal(valid(json.Marshal(v)), want))
-		if got := storedAndRead(t, v, r); !reflect.DeepEqual(got, want) {
+		if got := storedAndRead(t, v); !reflect.DeepEqual(got, want) {
 			t.Errorf("%T is read as %s, want %s", v, valid(json.Marshal(got)), valid(json.Marshal(want)))
 		}
 	}
 }
 
 func TestPairMayApplyADefault(t *testing.T) {
-	for _, r := range []*value.Reading{nil, oldReading()} {
-		expectAsStandard(t, r, positions(quotaPair{}))
-		expectAsStandard(t, r, positions(sealedQuota{}))
-	}
+	expectAsStandard(t, positions(quotaPair{}))
+	expectAsStandard(t, positions(sealedQuota{}))
 	wire := valid(value.WireOf[sealedQuota]())
 	var back sealedQuota
 	valid(wire.DecodeInto(valid(wire.Append(nil, new(sealedQuota))), &back))
@@ -108,29 +98,10 @@ func TestPairIsTestedWithEachValue(t *testing.T) {
 	expectError(t, err, "reads another value")
 }
 
-func TestOldReadingCallsStableUnmarshalers(t *testing.T) {
-	for _, values := range [][]any{
-		positions(quota{}), positions(quota{7}), positions(quotaPointer{}), positions(priority(-3)),
-		positions(status("open")), positions(map[status]quota{"open": {}}), positions(rule{Name: "a"}),
-	} {
-		expectAsStandard(t, oldReading(), values)
-	}
-	for _, v := range positions(quota{}) {
-		if got := storedAndRead(t, v, new(value.Reading)); !reflect.DeepEqual(got, pointerTo(v)) {
-			t.Errorf("the current reading changes a %T", v)
-		}
-	}
-}
-
-func TestOldReadingIgnoresUnstableUnmarshalers(t *testing.T) {
-	for _, values := range [][]any{
-		positions(onlyReads(0)), positions(onlyReads(1234)), positions(pointerPair(1200)), positions(structReads{1234}),
-		positions(onlyReadText(1234)), positions(map[onlyReadText]int{1200: 1}), positions(status("")),
-	} {
-		for _, v := range values {
-			if got := storedAndRead(t, v, oldReading()); !reflect.DeepEqual(got, pointerTo(v)) {
-				t.Errorf("%T: %+v is read as %s", v, v, valid(json.Marshal(got)))
-			}
+func TestLoneUnmarshalersAreNotCalled(t *testing.T) {
+	for _, v := range slices.Concat(positions(quota{}), positions(priority(-3)), positions(tally{N: 1234})) {
+		if got := storedAndRead(t, v); !reflect.DeepEqual(got, pointerTo(v)) {
+			t.Errorf("%T is read as %s", v, valid(json.Marshal(got)))
 		}
 	}
 }
@@ -139,47 +110,6 @@ func TestOldReadingIgnoresUnstableUnmarshalers(t *testing.T) {
 type entry struct {
 	Quota quota
 	Cents onlyReads
-}
-
-// wrapped has an unmarshaler of its own, which calls those of all its parts.
-type wrapped[T any] struct {
-	F   T
-	Raw quota `tridentstore:",raw"`
-}
-
-func (w *wrapped[T]) UnmarshalJSON(b []byte) error {
-	var plain struct {
-		F   T
-		Raw quota
-	}
-	err := json.Unmarshal(b, &plain)
-	*w = wrapped[T]{plain.F, plain.Raw}
-	return err
-}
-
-func expectOldReading[T any](t *testing.T, stored, want T) {
-	t.Helper()
-	got := storedAndRead(t, wrapped[T]{F: stored}, oldReading())
-	if !reflect.DeepEqual(got, &wrapped[T]{F: want}) {
-		t.Errorf("%T is read as %s", stored, valid(json.Marshal(got)))
-	}
-}
-
-func TestOldReadingKeepsADefaultBesideAnUnstableField(t *testing.T) {
-	stored := entry{quota{}, 1234}
-	want := entry{quota{100}, 1234}
-	expectOldReading(t, stored, want)
-	expectOldReading(t, &stored, &want)
-	expectOldReading(t, []entry{stored, {}}, []entry{want, {quota{100}, 0}})
-	expectOldReading(t, map[string]entry{"a": stored}, map[string]entry{"a": want})
-}
-
-func TestFixedReadingDoesNotChange(t *testing.T) {
-	r := oldReading()
-	r.Fix()
-	if r.Choose(false) || !r.Choose(true) || !r.CallsUnmarshalers() {
-		t.Error("another store has changed the reading")
-	}
 }
 
 // These have an unmarshaler for another format, which finds no N.
@@ -192,15 +122,6 @@ func (c *tally) UnmarshalJSON(b []byte) error     { return readQuota(b, &c.Max) 
 func (c tallyPair) MarshalJSON() ([]byte, error)  { return json.Marshal(tally(c)) }
 func (c *tallyPair) UnmarshalJSON(b []byte) error { return readQuota(b, &c.Max) }
 
-// stock is never negative.
-type stock int
-
-func (s *stock) UnmarshalJSON(b []byte) error {
-	err := json.Unmarshal(b, (*int)(s))
-	*s = max(*s, 0)
-	return err
-}
-
 func TestPairMayNotEraseAPart(t *testing.T) {
 	cell := valid(value.CellOf[Holder[tallyPair]]())
 	valid(cell.Encode(nil, Holder[tallyPair]{}))
@@ -208,20 +129,6 @@ func TestPairMayNotEraseAPart(t *testing.T) {
 		_, err := cell.Encode(nil, Holder[tallyPair]{v})
 		expectError(t, err, "reads another value")
 	}
-}
-
-func TestOldReadingErasesNothing(t *testing.T) {
-	for _, n := range []int{1234, -5} {
-		stored := tally{N: n}
-		want := tally{N: n, Max: 100}
-		if got := storedAndRead(t, stored, oldReading()); !reflect.DeepEqual(got, &want) {
-			t.Errorf("%+v is read as %+v", stored, got)
-		}
-		expectOldReading(t, &stored, &want)
-		expectOldReading(t, []tally{stored}, []tally{want})
-		expectOldReading(t, map[string]tally{"a": stored}, map[string]tally{"a": want})
-	}
-	expectAsStandard(t, oldReading(), positions(stock(-5)))
 }
 
 func TestHasDefaults(t *testing.T) {

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/mem"
-	"github.com/tridentd/tridentd/internal/base/protobytes"
 )
 
 // Wire encodes a Go type so that a value can be handed from one task to another, in the form of AppendBinary: structs,
@@ -199,7 +198,7 @@ func (c *wireCompiler) fill(w *wire, t reflect.Type, path string) error {
 		w.pointer(t, elem)
 		return nil
 	case reflect.Struct:
-		if protobytes.IsMessage(t) && !c.noMessages {
+		if IsProtoMessage(t) && !c.noMessages {
 			w.protobuf()
 			return nil
 		}

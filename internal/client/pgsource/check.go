@@ -11,7 +11,6 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
-	"github.com/tridentd/tridentd/internal/base/humanize"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
@@ -292,7 +291,7 @@ func (x *examination) streamPID() string {
 
 func (x *examination) checkFree(freeText string, needed int, setting, what string) {
 	if free, _ := strconv.Atoi(freeText); free < needed { // the server has computed it as an integer
-		cause := fmt.Errorf("the pipeline needs %s, and the server has %d free", humanize.Count(int64(needed), what, what+"s"), free)
+		cause := fmt.Errorf("the pipeline needs %s, and the server has %d free", phrase.Count(int64(needed), what, what+"s"), free)
 		x.fail(batch.NewError(batch.Transient, batch.CodeUnavailable, "postgres", cause, "raise "+setting+", and restart the server"))
 	}
 }

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
-	"github.com/redis/go-redis/v9/logging"
+	redislog "github.com/redis/go-redis/v9/logging"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/quiet"
+	"github.com/tridentd/tridentd/internal/base/logging"
 	"github.com/tridentd/tridentd/internal/base/secret"
 )
 
@@ -23,7 +23,7 @@ import (
 const connectTimeout = 10 * time.Second
 
 // go-redis logs to standard error. Everything of importance is also returned as an error.
-func init() { quiet.Register(logging.Disable) }
+func init() { logging.RegisterLibrary(redislog.Disable) }
 
 // DB is a client of one Redis database. It is not safe for concurrent use, and the caller must close it.
 type DB struct {

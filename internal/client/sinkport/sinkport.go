@@ -5,7 +5,6 @@ import (
 	"context"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/unexported"
 	"github.com/tridentd/tridentd/sink"
 )
@@ -47,8 +46,8 @@ type Form struct {
 	Types map[string]Type `json:"types,omitempty"`
 	// Key lists the columns that identify a row of a table.
 	Key []string `json:"key,omitempty"`
-	// WiderKey says that the correction SinkKeys gives the sink a key with more columns.
-	WiderKey bool `json:"-"`
+	// MinimalKey has the fewest columns that identify a row, if the sink's key is derived and has others too.
+	MinimalKey []string `json:"-"`
 	// Zone is the pipeline's time zone, if the destination may need times converted to another type.
 	Zone string `json:"zone,omitempty"`
 	// SQLTypes is the setting sql_types of a sink that writes Parquet.
@@ -58,22 +57,14 @@ type Form struct {
 	Parquet map[string]string `json:"parquet,omitempty"`
 	// Dir is the directory of a sink that writes Parquet, without the options of a bucket's URL.
 	Dir string `json:"dir,omitempty"`
-	// Outdated says that the sink runs without the corrections SinkKeys and SinkZone.
+	// Outdated is set only in the definitions of earlier releases, and only package upgrade reads it.
 	Outdated bool `json:"outdated,omitempty"`
-}
-
-// ZoneInUse returns the zone in which times are converted, or "" if they are not.
-func (f Form) ZoneInUse() string {
-	if f.Outdated {
-		return ""
-	}
-	return f.Zone
 }
 
 // Formed is a sink that needs its Form.
 type Formed interface {
-	// SetForm is called before any other method. remedy says how to correct the sink if it is outdated.
-	SetForm(form Form, remedy phrase.Phrase)
+	// SetForm is called before any other method.
+	SetForm(form Form)
 }
 
 // Rekeyer is a sink that derives the key in its destination from the columns of a record.
@@ -104,6 +95,12 @@ type Column struct {
 type Typed interface {
 	// CheckTypes fails if a column of the destination does not suit its values. It needs no claim.
 	CheckTypes(ctx context.Context, columns []Column) error
+}
+
+// Zoned is a sink whose destination decides which values are converted in the pipeline's time zone.
+type Zoned interface {
+	// ZonedColumns names the columns whose values in the destination depend on Form.Zone. It needs no claim.
+	ZonedColumns(ctx context.Context) ([]string, error)
 }
 
 // Readable is a sink that can look at the rows of its destination.

@@ -17,9 +17,9 @@ type Columns struct {
 	Limit *scalar.Limit
 	// Once says that the query is computed once, and not maintained. Its plan then has no Track.
 	Once bool
-	// Frozen has the views and shared subtrees that are planned as an earlier release did, because a store has their
-	// operators in that form. Later rules that would change those operators leave them alone.
-	Frozen map[string]Age
+	// Stored has the plans that a store has for materialized views, by name, if a new plan would have other operators.
+	// A reader refers to such a plan instead of planning the view again.
+	Stored map[string]*Layer
 	// Hints holds the hints for ordering joins, by the name of a view or a shared subtree. A view or subtree without an
 	// entry uses the hints of the query that reads it.
 	Hints map[string]Hints
@@ -35,7 +35,6 @@ type Columns struct {
 // Fork returns a copy with which a part of the tree can be planned on its own.
 func (cs *Columns) Fork() *Columns {
 	fork := *cs
-	fork.Frozen = maps.Clone(cs.Frozen)
 	fork.Hints = maps.Clone(cs.Hints)
 	fork.shared = slices.Clone(cs.shared)
 	fork.references = maps.Clone(cs.references)
@@ -201,26 +200,3 @@ func Distinct(ids ...ID) (all []ID) {
 
 // Null returns the null of a type.
 func Null(t vec.Type) *scalar.Expr { return scalar.NewConstant(scalar.Source{}, t, value.NullValue()) }
-
-// Age says which of the planner's rules a plan lacks. Each age also lacks the rules that the lower ones do.
-type Age int
-
-// The ages of plans. A new plan has the age zero.
-const (
-	// BeforeDeferredLists is release 8657f48b, in which a subquery over a list fails for a row without a match in a join,
-	// and so does a list that supplies the key of an interval join.
-	BeforeDeferredLists Age = iota + 1
-	// BeforeLists is release b338e9e1, which stores a document with each of its elements, bounds only the first of
-	// several joins within a time, and catches the limits on memory in the operands that a join seeks.
-	BeforeLists
-	// BeforeSeeks is release 7e3183f9, whose joins find their matches only by one set of equal columns, and are ordered
-	// only by primary keys.
-	BeforeSeeks
-	// BeforeOrderedConditions is release d8447103, which tests conditions as they are written, refuses the margins of
-	// the range of times, and tracks failures without their codes.
-	BeforeOrderedConditions
-	// BeforeCompleteKeys is release 5435f998, which neither completes the keys of joins nor orders joins to share them.
-	BeforeCompleteKeys
-
-	OldestAge = BeforeCompleteKeys
-)

@@ -34,6 +34,13 @@ func Marshal(root *Node) ([]byte, error) {
 // the tree again, so the caller must protect the text against corruption. Its layers have only their digests, and the
 // caller must replace them.
 func Unmarshal(text []byte, functions *scalar.Functions) (*Node, error) {
+	return unmarshal(text, functions.Link)
+}
+
+// Inspect is Unmarshal for a tree that is not going to run, and so needs no Go functions.
+func Inspect(text []byte) (*Node, error) { return unmarshal(text, scalar.LinkBuiltIn) }
+
+func unmarshal(text []byte, link func(*scalar.Expr) error) (*Node, error) {
 	var s storedTree
 	if err := json.Unmarshal(text, &s); err != nil {
 		return nil, err
@@ -45,7 +52,7 @@ func Unmarshal(text []byte, functions *scalar.Functions) (*Node, error) {
 	root := s.Root.Rewrite(func(n *Node) *Node {
 		for _, e := range n.Expressions() {
 			if err == nil {
-				err = functions.Link(e)
+				err = link(e)
 			}
 		}
 		return n

@@ -4,7 +4,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
@@ -25,10 +24,8 @@ type Item struct {
 	// HasState says that it is a relation whose operator stores rows, other than a table, or the result of one of
 	// its aggregate functions.
 	HasState bool
-	// Table and Column are set for the column of a table, before or after its conversion. Decoded is its type before
-	// the conversion.
-	Table, Column string
-	Decoded       vec.Type
+	// Table is set for the column of a table, before or after its conversion.
+	Table string
 }
 
 // Without returns the items that other lacks.
@@ -203,11 +200,7 @@ func (v *survey) addColumn(c *class, column label) {
 		}
 	}
 	if c.node.Op == algebra.Table && (d.expr == nil || slices.Contains(algebra.IDs(c.node.Into), column)) {
-		decoded := v.of(column)
-		if d.expr != nil {
-			decoded = v.of(d.expr.Columns()[0])
-		}
-		item = Item{OfStream: item.OfStream, Table: c.node.Name, Column: decoded.name, Decoded: decoded.typ}
+		item = Item{OfStream: item.OfStream, Table: c.node.Name}
 	}
 	v.work[v.of(column).digest] = item
 }

@@ -15,7 +15,7 @@ func chainIntervals(root *node, columns *algebra.Columns) *node {
 	if columns.Once {
 		return root
 	}
-	return rewriteUnfrozen(root, columns, algebra.BeforeLists, func(n *node) *node {
+	return root.Rewrite(func(n *node) *node {
 		switch {
 		case n.Op == algebra.Join && n.Kind != algebra.Semi:
 			return chained(n, n.Exprs)

@@ -19,7 +19,7 @@ func completeBounds(root *node, columns *algebra.Columns) *node {
 	if columns.Once {
 		return root
 	}
-	return rewriteUnfrozenWithReads(root, nil, columns, algebra.BeforeSeeks, func(n *node, read []id) *node {
+	return rewriteWithReads(root, nil, func(n *node, read []id) *node {
 		if n.Op != algebra.Filter || !addsOptionalBound(n.In[0]) || !onlyCompares(n, read) {
 			return n
 		}
@@ -57,4 +57,13 @@ func overDistinctKeys(join *node, columns *algebra.Columns) *node {
 	inner.Columns = [][]id{key, keys.Keys}
 	inner.NullsMatch = true
 	return inner
+}
+
+// rewriteWithReads is algebra.Node.Rewrite, and also gives f the columns that are read above each node.
+func rewriteWithReads(n *node, read []id, f func(*node, []id) *node) *node {
+	var inputs []*node
+	for _, in := range n.In {
+		inputs = append(inputs, rewriteWithReads(in, append(read, n.Uses()...), f))
+	}
+	return f(n.On(inputs...), read)
 }

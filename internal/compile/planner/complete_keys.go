@@ -25,9 +25,6 @@ type keyCompleter struct {
 }
 
 func (c *keyCompleter) complete(n *node) *node {
-	if ageOf(n, c.columns) >= algebra.BeforeCompleteKeys {
-		return n
-	}
 	n = n.On(slices.Clone(n.In)...)
 	for _, column := range n.Uses() {
 		c.used[column] = true

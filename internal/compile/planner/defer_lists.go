@@ -30,7 +30,7 @@ func (r *retests) add(more retests) {
 
 // rewrite also returns the conditions that the rows of n have yet to pass. awaitsJoin says that the rows go on to a join.
 func (d deferrer) rewrite(n *node, awaitsJoin bool) (_ *node, deferred retests) {
-	if !n.Contains(isBelowList) || ageOf(n, d.columns) >= algebra.BeforeDeferredLists {
+	if !n.Contains(isBelowList) {
 		return n, retests{}
 	}
 	isJoin := n.Op == algebra.Join || n.Op == algebra.Lookup

@@ -31,9 +31,7 @@ func newDomain(u unnester, kind algebra.Kind, left, right *node) *domain {
 	outer, _ := split(right.Free(), left.Has)
 	if !right.Contains((*node).CanFail) { // further values do no harm
 		left, _ = supplier(left, outer)
-		if u.age < algebra.BeforeDeferredLists { // the joins that deferLists would wait for may be gone
-			left = withListsTried(left)
-		}
+		left = withListsTried(left) // the joins that deferLists would wait for may be gone
 	}
 	all := &node{Op: algebra.Aggregate, In: []*node{withoutSubqueries(left, outer, !kind.Pairs())}, Keys: outer}
 	return &domain{columns: u.columns, unnester: u, outer: outer, all: all}

@@ -22,7 +22,7 @@ func expandRanks(root *node, columns *algebra.Columns) *node {
 // expandRanksWith adds up the sizes of the groups with the given function. The operator stops at the first row whose cell
 // stays the same. A cell of Sum also has the number of groups, so it changes for all rows after a new group.
 func expandRanksWith(n *node, columns *algebra.Columns, sum *aggfunc.Func) *node {
-	if columns.Once || ageOf(n, columns) >= algebra.BeforeSeeks {
+	if columns.Once {
 		sum = aggfunc.Sum
 	}
 	n = n.On(slices.Clone(n.In)...)

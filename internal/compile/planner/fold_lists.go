@@ -26,9 +26,6 @@ type folder struct{ columns *algebra.Columns }
 // rewrite folds the subqueries of a tree, innermost first. The nodes above it read the given columns, and test the
 // given conditions.
 func (f folder) rewrite(n *node, read []id, conditions []*expr) *node {
-	if ageOf(n, f.columns) >= algebra.BeforeLists {
-		return n
-	}
 	if n.Op == algebra.View { // its plan must not depend on its readers
 		read, conditions = nil, nil
 	}

@@ -28,7 +28,6 @@ func mayNeedGuard(n *node) bool { return n.Early || n.BelowList }
 // listGuard has what the nodes above a tree do with its rows.
 type listGuard struct {
 	columns    *algebra.Columns
-	age        algebra.Age
 	read       []id
 	joins      []joinSide // the inner joins in which a row needs a match
 	conditions []*expr    // the filters that it must pass
@@ -65,12 +64,11 @@ func (g listGuard) below(n *node, side int) listGuard {
 		g.read = nil
 	}
 	g.read = slices.Concat(g.read, n.Uses())
-	g.age = max(g.age, ageOf(n, g.columns))
 	isInterval := n.Between != nil
 	if n.Op == algebra.Join && isInterval != g.isBelowInterval() { // the rows of an interval join must keep their event time
 		g.joins = nil
 	}
-	canWait := n.Op == algebra.Join && (!isInterval || n.Kind == algebra.Inner && g.age < algebra.BeforeDeferredLists)
+	canWait := n.Op == algebra.Join && (!isInterval || n.Kind == algebra.Inner)
 	switch {
 	case n.Op == algebra.Filter:
 		g.conditions = slices.Concat(n.Exprs, g.conditions)
@@ -145,7 +143,7 @@ func (g listGuard) withPossibleMatch(rows *node, j joinSide, values columnValues
 		if rows.Has(c) {
 			key = rows.Ref(c)
 		}
-		if key != nil && rows.Computes(key) && !(g.guardsSubqueries() && hasFailingList(key)) {
+		if key != nil && rows.Computes(key) && !hasFailingList(key) {
 			keys = append(keys, key)
 			otherKeys = append(otherKeys, j.join.Columns[1-j.side][i])
 		}
@@ -173,11 +171,9 @@ func (g listGuard) beforeEarlyLists(n *node) (source *node) {
 	return source
 }
 
-func (g listGuard) guardsSubqueries() bool { return g.age < algebra.BeforeDeferredLists }
-
 // computesKeyBySubquery reports whether a step computes a key of a join by a subquery of foldLists that can fail.
 func (g listGuard) computesKeyBySubquery(step *node) bool {
-	if step.Op != algebra.Project || !g.guardsSubqueries() {
+	if step.Op != algebra.Project {
 		return false
 	}
 	for i, c := range step.Into {

@@ -23,9 +23,6 @@ type indexer struct{ columns *algebra.Columns }
 
 // rewrite indexes the lists of a tree whose rows matter only if they satisfy the conditions.
 func (x indexer) rewrite(n *node, conditions []*expr) *node {
-	if ageOf(n, x.columns) >= algebra.BeforeLists {
-		return n
-	}
 	indexed := n.On(slices.Clone(n.In)...)
 	for i, in := range n.In {
 		indexed.In[i] = x.rewrite(in, requiredOfInput(n, i, conditions))

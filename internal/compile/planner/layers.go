@@ -71,7 +71,7 @@ func (p layerPlanner) finish(root *node) (*node, error) {
 	})
 	var err error
 	root = root.Rewrite(func(n *node) *node {
-		if err != nil || n.Op != algebra.Reference {
+		if err != nil || p.bound[n.Layer] == nil { // it is no reference, or one to a stored plan
 			return n
 		}
 		n.Layer = p.bound[n.Layer]

@@ -15,7 +15,7 @@ import (
 //   - In the key of an operator, a short surrogate replaces the document.
 //   - If the results of an aggregate or a top-N need the whole document, they look it up by that surrogate.
 func narrowElements(n *node, columns *algebra.Columns) *node {
-	if ageOf(n, columns) >= algebra.BeforeLists || !listUnnests.Finds(n) || n.Contains(isRecursive) {
+	if !listUnnests.Finds(n) || n.Contains(isRecursive) {
 		return n
 	}
 	n = n.On(slices.Clone(n.In)...)

@@ -12,7 +12,7 @@ import (
 // value::int > 1 AND name = 'retries', the cast then sees only the rows with that name. Both groups keep their order.
 // It does the same within expressions, such as the FILTER of an aggregate.
 func orderConditions(root *node, columns *algebra.Columns) *node {
-	return rewriteUnfrozen(root, columns, algebra.BeforeOrderedConditions, func(n *node) *node {
+	return root.Rewrite(func(n *node) *node {
 		if n.Op != algebra.Table {
 			n = n.WithExpressions(orderOperands)
 		}
@@ -96,4 +96,14 @@ func addRiskyColumns(risky map[id]bool, n *node) {
 			risky[n.Into[i].ID] = isRisky(e, risky)
 		}
 	}
+}
+
+// HasOrderedConditions reports whether a plan tests the conditions that cannot fail before those that can.
+func HasOrderedConditions(root *algebra.Node) bool {
+	return isEvaluatedAlike(root, orderConditions(root, new(algebra.Columns)))
+}
+
+// isEvaluatedAlike compares the expressions of two trees of the same shape.
+func isEvaluatedAlike(a, b *node) bool {
+	return slices.EqualFunc(a.Expressions(), b.Expressions(), (*expr).Equal) && slices.EqualFunc(a.In, b.In, isEvaluatedAlike)
 }

@@ -19,11 +19,10 @@ const maxJoined = 100
 //
 // Left, semi and anti joins keep their right sides, and attach to any part that has the columns of their conditions. A
 // left join whose condition can fail stays where it is, because an earlier join may drop the rows for which it does.
-func orderJoins(n *node, columns *algebra.Columns) *node { return orderJoinsIn(n, columns, 0, nil) }
+func orderJoins(n *node, columns *algebra.Columns) *node { return orderJoinsIn(n, columns, nil) }
 
-// orderJoinsIn is orderJoins for a subtree. age and hints are those of the view that it is part of.
-func orderJoinsIn(n *node, columns *algebra.Columns, age algebra.Age, hints algebra.Hints) *node {
-	age = max(age, ageOf(n, columns))
+// orderJoinsIn is orderJoins for a subtree. hints are those of the view that it is part of.
+func orderJoinsIn(n *node, columns *algebra.Columns, hints algebra.Hints) *node {
 	hints = hintsOf(n, columns, hints)
 	var g joinGraph
 	if n.Op == algebra.Join || n.Op == algebra.Filter {
@@ -32,29 +31,24 @@ func orderJoinsIn(n *node, columns *algebra.Columns, age algebra.Age, hints alge
 	if size := len(g.parts) + len(g.attachments); size < 2 || size > maxJoined {
 		n = n.On(slices.Clone(n.In)...)
 		for i, in := range n.In {
-			n.In[i] = orderJoinsIn(in, columns, age, hints)
+			n.In[i] = orderJoinsIn(in, columns, hints)
 		}
 		return n
 	}
-	first := 0
-	second := 0
-	shares := false
-	if age < algebra.BeforeCompleteKeys {
-		first, second, shares = g.shareJoin(columns)
-	}
+	first, second, shares := g.shareJoin(columns)
 	for i, p := range g.parts {
-		g.parts[i].node = g.complete(orderJoinsIn(p.node, columns, age, hints), nil)
+		g.parts[i].node = g.complete(orderJoinsIn(p.node, columns, hints), nil)
 	}
 	for i, a := range g.attachments {
-		g.attachments[i] = a.On(a.In[0], orderJoinsIn(a.In[1], columns, age, hints))
+		g.attachments[i] = a.On(a.In[0], orderJoinsIn(a.In[1], columns, hints))
 	}
-	weighsGrowth := age < algebra.BeforeSeeks && len(g.parts)+len(g.attachments) > 2 && !g.mayJoinByTime()
+	weighsGrowth := len(g.parts)+len(g.attachments) > 2 && !g.mayJoinByTime()
 	if !weighsGrowth {
 		hints = nil
 	}
 	g.hinted = newHinted(hints)
 	g.guessSizes()
-	if age < algebra.BeforeLists && !columns.Once {
+	if !columns.Once {
 		g.timeLimits = g.findTimeLimits()
 	}
 	if shares {

@@ -87,6 +87,7 @@ func applyRules(root *node, columns *algebra.Columns, layers layerPlanner) (_ *n
 		return nil, ErrRecursive
 	}
 	root = copySharedIntoFinal(root, columns)
+	root = referToStored(root, columns)
 	for _, r := range Rules {
 		if columns.Limit.Reached() {
 			return nil, scalar.ErrLimit
@@ -111,7 +112,7 @@ func applyRules(root *node, columns *algebra.Columns, layers layerPlanner) (_ *n
 	if err := checkUpdates(root); err != nil {
 		return nil, err
 	}
-	return layers.finish(withFrozenTries(root, columns, 0))
+	return layers.finish(root)
 }
 
 // ErrImpureJoin is returned for a query with a join condition that is not deterministic. A join must get the same

@@ -17,7 +17,7 @@ import (
 // each distinct set of values that their conditions read of the left side, and join the left rows to those.
 func seekAlternatives(root *node, columns *algebra.Columns) *node {
 	s := alternativeSeeker{columns}
-	return rewriteUnfrozen(root, columns, algebra.BeforeSeeks, func(n *node) *node {
+	return root.Rewrite(func(n *node) *node {
 		if n.Op != algebra.Join {
 			return n
 		}

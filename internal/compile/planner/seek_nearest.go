@@ -18,7 +18,7 @@ func seekNearest(root *node, columns *algebra.Columns) *node {
 		return root
 	}
 	s := nearestSeeker{columns: columns, single: map[*node]int{}}
-	return rewriteUnfrozenWithReads(root, nil, columns, algebra.BeforeSeeks, s.rewrite)
+	return rewriteWithReads(root, nil, s.rewrite)
 }
 
 type nearestSeeker struct {

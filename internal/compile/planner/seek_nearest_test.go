@@ -26,9 +26,15 @@ func TestNearestRowsKeepTheirKeys(t *testing.T) {
 		"SELECT place, note, count(*) FROM (SELECT note, row_number() OVER (PARTITION BY id ORDER BY n) AS place " +
 			"FROM orders JOIN lines ON n > amount) ranked WHERE place <= 1 GROUP BY 1, 2",
 	} {
-		keysAt := func(age algebra.Age) (ofSink, ofView []int) {
+		keys := func(seeks bool) (ofSink, ofView []int) {
 			q := bind(t, query)
-			q.IDs.Frozen = map[string]algebra.Age{"v": age}
+			if !seeks {
+				all := planner.Rules
+				defer func() { planner.Rules = all }()
+				planner.Rules = slices.DeleteFunc(slices.Clone(all), func(r planner.Rule) bool {
+					return r.Name == "seek_nearest" || r.Name == "complete_bounds"
+				})
+			}
 			root, err := planner.Plan(q.Root, q.IDs)
 			if err != nil {
 				t.Fatal(err)
@@ -36,13 +42,13 @@ func TestNearestRowsKeepTheirKeys(t *testing.T) {
 			ofView, _ = lower.KeyAmong(root, []int{0, 1, 2})
 			ofSink, ok := lower.WholeKeyAmong(root, []int{0, 1, 2})
 			isRewritten := root.Contains(func(n *algebra.Node) bool { return n.Known != nil })
-			if !ok || isRewritten != (age == 0) {
-				t.Errorf("at age %d, it has a key: %t, and is rewritten: %t\n%s", age, ok, isRewritten, root)
+			if !ok || isRewritten != seeks {
+				t.Errorf("with seeks = %t, it has a key: %t, and is rewritten: %t\n%s", seeks, ok, isRewritten, root)
 			}
 			return ofSink, ofView
 		}
-		sink, view := keysAt(0)
-		oldSink, oldView := keysAt(algebra.BeforeSeeks)
+		sink, view := keys(true)
+		oldSink, oldView := keys(false)
 		if !slices.Equal(sink, oldSink) || !slices.Equal(view, oldView) {
 			t.Errorf("%s: the keys of a sink and a view are %v and %v, and were %v and %v", query, sink, view, oldSink, oldView)
 		}

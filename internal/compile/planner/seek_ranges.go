@@ -13,7 +13,7 @@ func seekRanges(root *node, columns *algebra.Columns) *node {
 	if columns.Once {
 		return root
 	}
-	return rewriteUnfrozen(root, columns, algebra.BeforeSeeks, func(n *node) *node {
+	return root.Rewrite(func(n *node) *node {
 		join := n
 		if n.Op == algebra.Filter && n.In[0].Kind == algebra.Inner { // chooseJoinKeys has left the conditions there
 			join = n.In[0]

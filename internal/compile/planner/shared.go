@@ -12,7 +12,6 @@ func withShared(root *node, columns *algebra.Columns, layers layerPlanner) (*nod
 	trees, size := []*node{root}, root.Size()
 	read := map[string][]id{} // the columns read from each subtree that is still to be planned
 	for {
-		freezeShared(trees[len(trees)-1], columns, 0)
 		hintShared(trees[len(trees)-1], columns, nil)
 		trees[len(trees)-1].Contains(func(n *node) bool {
 			if n.Op == algebra.Shared {

@@ -18,7 +18,7 @@ func shortenLists(root *node, columns *algebra.Columns) *node {
 	}
 	s := shortener{columns: columns, reads: map[id]int{}, uses: map[id][]sqlfunc.ListUse{}, short: map[shortList]algebra.Column{}}
 	s.survey(root)
-	return rewriteUnfrozen(root, columns, algebra.BeforeSeeks, func(n *node) *node {
+	return root.Rewrite(func(n *node) *node {
 		if slices.ContainsFunc(n.Uses(), s.canShorten) {
 			n = n.WithExpressions(func(e *expr) *expr { return e.Rewrite(s.replaceUse) })
 		}

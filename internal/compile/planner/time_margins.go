@@ -7,29 +7,16 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 )
 
-// Up to release d8447103, a function failed if its result was in the margins of the range of times: see value.Instant.
-// A row that has failed must fail again when it is retracted, so the stored plans of those releases keep failing for
-// rows that can change. Newer plans mark the calls that do not fail, which also gives their operators other names.
+// A plan marks each call that can give a changing row a time in the margins of the range of times: see value.Instant. The
+// mark does not affect the call. It is part of the names of the operators, and so of the stored format.
 
 // allowsMargins is the scalar.Expr.N of a marked call.
 const allowsMargins = 1
 
-// AllowTimeMargins marks the calls of a plan that is about to be stored, except in the views that predate the marks.
-func AllowTimeMargins(root *algebra.Node, columns *algebra.Columns) *algebra.Node {
-	return rewriteUnfrozen(root, columns, algebra.BeforeOrderedConditions, func(n *node) *node {
-		return withTimeCalls(n, func(call *expr) { call.N = allowsMargins })
-	})
-}
+// MarkTimeCalls marks the calls of a plan that is about to be stored.
+func MarkTimeCalls(root *algebra.Node) *algebra.Node { return root.Rewrite(withMarkedCalls) }
 
-// RefuseTimeMargins returns a stored plan as it must run: its unmarked calls fail in the margins.
-func RefuseTimeMargins(root *algebra.Node) *algebra.Node {
-	return root.Rewrite(func(n *node) *node {
-		return withTimeCalls(n, func(call *expr) { call.RefusesMargins = call.N != allowsMargins })
-	})
-}
-
-// withTimeCalls returns a node in which set has changed each call that can reach the margins for a changing row.
-func withTimeCalls(n *node, set func(call *expr)) *node {
+func withMarkedCalls(n *node) *node {
 	changes := func(in *node) bool { return !in.AppendOnly() }
 	if !slices.ContainsFunc(n.Expressions(), hasTimeCall) || !slices.ContainsFunc(n.In, changes) {
 		return n
@@ -37,11 +24,16 @@ func withTimeCalls(n *node, set func(call *expr)) *node {
 	return n.WithExpressions(func(e *expr) *expr {
 		return e.Rewrite(func(x *expr) *expr {
 			if sqlfunc.CanReachMargins(x) {
-				set(x)
+				x.N = allowsMargins
 			}
 			return x
 		})
 	})
+}
+
+// HasUnmarkedTimeCall reports whether MarkTimeCalls would change a node.
+func HasUnmarkedTimeCall(n *algebra.Node) bool {
+	return !slices.EqualFunc(n.Expressions(), withMarkedCalls(n).Expressions(), (*expr).Equal)
 }
 
 func hasTimeCall(e *expr) bool {

@@ -24,14 +24,10 @@ func unnestSubqueries(root *node, columns *algebra.Columns) *node {
 
 type unnester struct {
 	columns *algebra.Columns
-	age     algebra.Age // the age of the view that is being rewritten
 }
 
 func (u unnester) rewrite(n *node) *node {
-	u.age = max(u.age, ageOf(n, u.columns))
-	if u.age < algebra.BeforeSeeks {
-		n = withElementsFirst(n)
-	}
+	n = withElementsFirst(n)
 	n = n.On(slices.Clone(n.In)...)
 	for i, in := range n.In {
 		n.In[i] = u.rewrite(in)
@@ -99,7 +95,7 @@ func (u unnester) join(kind algebra.Kind, left, right *node, on []*expr) *node {
 	if independent, conditions, ok := u.lift(right, left); ok && !testsLists && !failsOnceSelected(right, left) {
 		return u.joinIndependent(kind, left, independent, conditions, on)
 	}
-	if u.age < algebra.BeforeSeeks && !right.Contains((*node).CanFail) {
+	if !right.Contains((*node).CanFail) {
 		right = readingOneSide(left, right)
 	}
 	return newDomain(u, kind, left, right).attach(kind, left, right, on)
@@ -108,7 +104,7 @@ func (u unnester) join(kind algebra.Kind, left, right *node, on []*expr) *node {
 // looksUpElements reports whether an inner join finds rows by the elements of an enclosing query's list. It must stay a
 // join: as a step of those rows, the Unnest would need all their pairs with the enclosing rows.
 func (u unnester) looksUpElements(kind algebra.Kind, elements, rows *node, on []*expr) bool {
-	if kind != algebra.Inner || u.age >= algebra.BeforeLists {
+	if kind != algebra.Inner {
 		return false
 	}
 	isOuterList := isConstant(elements) && len(elements.Free()) > 0 && elements.Contains(unnestsList)
@@ -125,9 +121,7 @@ func (u unnester) joinIndependent(kind algebra.Kind, left, right *node, lifted, 
 		safe, _ := split(equalitiesOf(on, left, right), func(eq equality) bool { return harmless(eq.r) })
 		keys = append(keys, safe...)
 	}
-	if u.age < algebra.BeforeSeeks {
-		right = algebra.Where(right, equatedOnRight(keys)...)
-	}
+	right = algebra.Where(right, equatedOnRight(keys)...)
 	return algebra.NewJoin(kind, left, right, slices.Concat(lifted, on)...)
 }
 
@@ -151,7 +145,7 @@ func failsOnceSelected(subquery, outer *node) bool {
 // that the list is tested only for rows with a match. It is false if the domain would spoil a join that seeks its rows or
 // forgets them. deferLists then handles the list.
 func (u unnester) needsDomainForLists(kind algebra.Kind, outer, subquery *node, on []*expr) bool {
-	if u.age >= algebra.BeforeDeferredLists || !subquery.Contains(filtersByList) || !subquery.Reads(outer) {
+	if !subquery.Contains(filtersByList) || !subquery.Reads(outer) {
 		return false
 	}
 	subquery = algebra.Where(subquery, on...)

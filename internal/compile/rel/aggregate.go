@@ -48,8 +48,6 @@ type Aggregate struct {
 	// Total makes the one row exist also while there are no input rows. It needs a State without a TTL, and neither a Key
 	// nor Windows. A new pipeline then runs its first batch at once, unless WaitsForInput is set.
 	Total, WaitsForInput bool `json:",omitempty"`
-	// KeepsReplaced makes the functions that fold (aggfunc.Func.Folds) ignore retractions, as in stores of earlier releases.
-	KeepsReplaced bool `json:",omitempty"`
 
 	// HasGroupingSets says that each input row is repeated for several grouping sets. Only messages depend on it.
 	HasGroupingSets bool `json:"-"`
@@ -136,7 +134,7 @@ func (a *Aggregate) Exact() bool {
 	return !slices.ContainsFunc(a.Values, func(v Value) bool { return !v.Call().Exact(v.Arg) })
 }
 
-// HasLists is agg.HasLists for the aggregate's cells.
+// HasLists is aggcell.HasLists for the aggregate's cells.
 func (a *Aggregate) HasLists() bool {
 	return slices.ContainsFunc(a.Values, func(v Value) bool { return v.Call().LongList })
 }
@@ -163,11 +161,6 @@ func (d *Deriver) Retracts(a *Aggregate) bool {
 		slices.ContainsFunc(a.Values, func(v Value) bool { return v.Call().Sorts })
 }
 
-// IgnoresRetractions reports whether a function also covers the rows that have been retracted.
-func (a *Aggregate) IgnoresRetractions() bool {
-	return a.KeepsReplaced && slices.ContainsFunc(a.Values, func(v Value) bool { return v.Call().Folds })
-}
-
 func (a *Aggregate) link(f func(Node) Node) {
 	var late Node
 	a.Exchange.link(f)
@@ -192,7 +185,7 @@ func (a *Aggregate) text(p *printer) string {
 	if a.Windows != nil {
 		text += p.option("in windows", a.Windows.Shape.String())
 	}
-	return text + p.flag("total", a.Total) + p.flag("keeps replaced rows", a.KeepsReplaced) +
+	return text + p.flag("total", a.Total) +
 		p.flag("emits closed windows", a.Emit == plan.EmitCloses) + p.flag("blind writes", a.Blind)
 }
 

@@ -23,8 +23,6 @@ func (d *Deriver) NeedsCopy(op Operator) (reason string) {
 		return "the window of a row depends on its batch"
 	case aggregates && a.Windows != nil && timefmt.HasRules(a.Windows.Shape.ZoneName()):
 		return zoneRules
-	case aggregates && a.IgnoresRetractions():
-		return "a function depends on the order of the updates"
 	}
 	if _, ok := op.(*StateLookup); ok {
 		return "which rows are older than the table's history depends on the watermark"

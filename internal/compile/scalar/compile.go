@@ -91,11 +91,7 @@ func newKernel(e *Expr, in *columns) kernel {
 	case Member:
 		return &memberKernel{base: args[0], index: args[1], t: t, optional: e.Name != "", text: e.Text}
 	case Apply:
-		call := newCallKernel(e, args)
-		if e.RefusesMargins {
-			call.refuseMargins()
-		}
-		return call
+		return newCallKernel(e, args)
 	case Invalid, Lambda:
 	}
 	panic(fmt.Sprintf("scalar: the operation %q of %s does not compile", e.Op, e.Text))

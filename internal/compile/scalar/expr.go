@@ -71,9 +71,6 @@ type Expr struct {
 	Func   *Function `json:",omitempty"`
 	Name   string    `json:",omitempty"`
 	N      int       `json:",omitempty"`
-	// RefusesMargins makes a call fail if its result is a time that is value.InMargin. It is derived from a
-	// stored plan, and is no part of it.
-	RefusesMargins bool `json:"-"`
 	Source
 }
 

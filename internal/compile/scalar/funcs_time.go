@@ -3,11 +3,8 @@ package scalar
 import (
 	"errors"
 	"fmt"
-	"math"
 	"math/bits"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/timefmt"
@@ -217,7 +214,7 @@ func shiftZone(shift func(time.Time, *time.Location) time.Time) overload {
 }
 
 func prepareTruncate(v value.Value) (loop, error) {
-	d, err := ParseDuration(v.Str())
+	d, err := timefmt.ParseDuration(v.Str())
 	if err != nil {
 		return nil, err
 	}
@@ -255,7 +252,7 @@ func sinceMultiple(t value.Instant, d, offset time.Duration) time.Duration {
 }
 
 func prepareAdd(v value.Value) (loop, error) {
-	d, err := ParseDuration(v.Str())
+	d, err := timefmt.ParseDuration(v.Str())
 	return eachRow(func(_ *machine, args []*vec.Column, r int32, out *vec.Column) error {
 		return setSum(out, r, args[0].Instant(int(r)), d)
 	}), err
@@ -283,21 +280,4 @@ func floorMod(a, b int64) int64 {
 		m += b
 	}
 	return m
-}
-
-// ParseDuration reads a positive duration: Go's notation, with "7d" for days besides.
-func ParseDuration(s string) (time.Duration, error) {
-	bad := fmt.Errorf("%q is no duration such as 15m, 1h or 7d", s)
-	d, err := time.ParseDuration(s)
-	if days, ok := strings.CutSuffix(s, "d"); ok {
-		n, atoi := strconv.ParseInt(days, 10, 32)
-		if atoi != nil || n > math.MaxInt64/int64(24*time.Hour) {
-			return 0, bad
-		}
-		d, err = time.Duration(n)*24*time.Hour, nil
-	}
-	if err != nil {
-		return 0, bad
-	}
-	return d, nil
 }

@@ -110,26 +110,46 @@ func (fs *Functions) Link(e *Expr) error {
 		if n.Op != Apply {
 			continue
 		}
-		ref := n.Func
-		switch {
-		case ref.custom:
-			n.Func = nil
-			if fs.Custom(ref.name) != nil {
-				n.Func = fs.Custom(ref.name).f
-			}
-		case ref.defined != nil:
-			n.Func = library[ref.defined.ID]
-		case ref.operator:
-			n.Func = Operator(ref.name, len(n.Args))
-		default:
-			n.Func = functions[ref.name]
+		if err := fs.link(n); err != nil {
+			return err
 		}
-		if n.Func == nil {
-			return fmt.Errorf("there is no function %s", ref.title())
+	}
+	return nil
+}
+
+// LinkBuiltIn is Link for an expression that is only inspected. Its calls of Go functions cannot be run.
+func LinkBuiltIn(e *Expr) error {
+	for n := range e.Nodes() {
+		if n.Op != Apply || n.Func.custom {
+			continue
 		}
-		if n.Func.version != ref.version {
-			return fmt.Errorf("function %s had the version %q, and now has %q", ref.name, ref.version, n.Func.version)
+		if err := new(Functions).link(n); err != nil {
+			return err
 		}
+	}
+	return nil
+}
+
+func (fs *Functions) link(n *Expr) error {
+	ref := n.Func
+	switch {
+	case ref.custom:
+		n.Func = nil
+		if fs.Custom(ref.name) != nil {
+			n.Func = fs.Custom(ref.name).f
+		}
+	case ref.defined != nil:
+		n.Func = library[ref.defined.ID]
+	case ref.operator:
+		n.Func = Operator(ref.name, len(n.Args))
+	default:
+		n.Func = functions[ref.name]
+	}
+	if n.Func == nil {
+		return fmt.Errorf("there is no function %s", ref.title())
+	}
+	if n.Func.version != ref.version {
+		return fmt.Errorf("function %s had the version %q, and now has %q", ref.name, ref.version, n.Func.version)
 	}
 	return nil
 }

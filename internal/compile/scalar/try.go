@@ -3,7 +3,7 @@ package scalar
 import (
 	"errors"
 
-	"github.com/tridentd/tridentd/internal/base/transient"
+	"github.com/tridentd/tridentd/internal/base/usercode"
 	"github.com/tridentd/tridentd/internal/base/vec"
 )
 
@@ -28,7 +28,7 @@ func (k *tryKernel) catches(m *machine, e RowError) bool {
 	if k.mode != 0 && errors.Is(e.Err, ErrTooLarge) {
 		return k.mode == Consistent && !m.budget.overTotal[int(m.record(e.Row))]
 	}
-	return !errors.Is(e.Err, ErrLimit) && !transient.Is(e.Err)
+	return !errors.Is(e.Err, ErrLimit) && !usercode.IsTransient(e.Err)
 }
 
 func (k *tryKernel) eval(m *machine, sel []int32, out *vec.Column) *vec.Column {

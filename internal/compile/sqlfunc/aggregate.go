@@ -64,12 +64,6 @@ type AggregateCall struct {
 	Order    []SortKey    // for a percentile or mode, that of WITHIN GROUP
 	Filter   *scalar.Expr // nil for none
 	OfRows   bool         // the argument is the JSON of a whole row
-	// ChecksOverflow, if set, is called for a result in double precision that can overflow. If it returns false, that
-	// result becomes infinite instead of failing.
-	ChecksOverflow func() bool
-	// ChecksInfinity, if set, is called for the count of a value that only an infinite time can make null. If it returns
-	// false, every row is counted.
-	ChecksInfinity func() bool
 }
 
 // SortKey is an element of ORDER BY.
@@ -228,7 +222,7 @@ func (a *aggregation) buildCount() (Value, error) {
 	case 1:
 		x := a.Args[0].X
 		countsEveryRow := !a.Distinct && isTruth(present(x), true)
-		if countsEveryRow && hasField(x) && (a.ChecksInfinity == nil || a.ChecksInfinity()) {
+		if countsEveryRow && hasField(x) {
 			return a.countIf(NotNull(x)), nil
 		}
 		return a.count(a.Args[0]), nil

@@ -22,7 +22,7 @@ func isNotFinite(f float64) bool { return math.IsInf(f, 0) || math.IsNaN(f) }
 // cannot, because they are computed in double precision.
 func (a *aggregation) checked(total Value) Value {
 	x := a.Args[0]
-	if x.Type != Float8 || a.ChecksOverflow != nil && !a.ChecksOverflow() {
+	if x.Type != Float8 {
 		return total
 	}
 	total.X = checkedTotal.node(total.X, a.countIf(notFinite.node(x.X)).X)

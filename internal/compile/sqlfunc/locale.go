@@ -26,8 +26,6 @@ type Locale struct {
 	Collation string
 	// AdHoc is set for the query of a reader, which must not build large values while it is bound. It changes no result.
 	AdHoc bool
-	// Corrector is nil if all corrections apply.
-	Corrector Corrector
 }
 
 // namesOfUTC are the zones that have always been at UTC, without the region Etc.

@@ -18,14 +18,6 @@ import (
 // the neighbouring letters, as for the Greek final sigma, and on the language. The collation pg_unicode_fast has
 // nearly the same rules, so its name can stand in the place of a language.
 
-// ICUCase names the correction that has introduced these rules. Before it, all collations had those of the C library.
-const ICUCase = "icu-case"
-
-// Corrector decides whether a correction applies to the expression that is being bound.
-type Corrector interface {
-	Corrects(name string) bool
-}
-
 var (
 	icuLower   = helper("icu_lower(text,text) text", caseKernel(func(c *casers, s string) string { return c.lower.String(s) }))
 	icuUpper   = helper("icu_upper(text,text) text", caseKernel(func(c *casers, s string) string { return c.upper.String(s) }))
@@ -134,7 +126,7 @@ func (l Locale) icuLanguage() (tag string, ok bool) {
 		tag = l.Collation
 		isICU = true
 	}
-	return tag, isICU && !l.LibcCase && (l.Corrector == nil || l.Corrector.Corrects(ICUCase))
+	return tag, isICU && !l.LibcCase
 }
 
 // otherClasses has the classes of regular expressions that differ from unicodeClasses, by the rules of a call.

@@ -3,7 +3,7 @@ package sqlfunc
 import (
 	"slices"
 
-	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
@@ -73,13 +73,13 @@ func totalReducer(fn *aggfunc.Func) func(list) (value.Value, error) {
 		if len(values) == 0 {
 			return value.Value{}, errNull
 		}
-		totals := agg.NewTotals(fn.Name, vec.KindOf(values[0]).String())
+		totals := aggcell.NewTotals(fn.Name, vec.KindOf(values[0]).String())
 		for _, v := range values {
 			if err := totals.Add(v, false); err != nil {
 				return value.Value{}, err
 			}
 		}
-		results, err := agg.Results(nil, totals.AppendCell(nil))
+		results, err := aggcell.Results(nil, totals.AppendCell(nil))
 		if err != nil {
 			return value.Value{}, err
 		}

@@ -138,7 +138,7 @@ func (x *Operator) dependsOnArrival() bool {
 	}
 	switch op := x.Node.(type) {
 	case *rel.Aggregate:
-		return op.IgnoresRetractions() || op.Windows.Keyed()
+		return op.Windows.Keyed()
 	case *rel.Latest:
 		return op.History > 0
 	case *rel.Track:

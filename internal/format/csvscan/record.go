@@ -8,6 +8,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 )
 
 // DialectOf returns the dialect that a record carries.
@@ -22,11 +23,10 @@ func DialectOf(r *batch.Record) Dialect {
 
 // These are the settings of a file source that can make a record readable.
 var (
-	backslashes  = phrase.Option("escape", "backslash").Where(ofFile).InGo(`file.Format.Escape = "backslash"`)
-	bareQuotes   = phrase.Option("quotes", "bare").Where(ofFile).InGo(`file.Format.Quotes = "bare"`)
-	noQuotes     = phrase.Option("quotes", "none").Where(ofFile).InGo(`file.Format.Quotes = "none"`)
-	decimalMark  = phrase.Option("decimal", ".", ",").Where(ofFile).InGo(`file.Format.Decimal "." or ","`)
-	someEncoding = phrase.Option("encoding", "windows-1252").Where(ofFile).InGo(`file.Format.Encoding = "windows-1252"`)
+	backslashes = phrase.Option("escape", "backslash").Where(ofFile).InGo(`file.Format.Escape = "backslash"`)
+	bareQuotes  = phrase.Option("quotes", "bare").Where(ofFile).InGo(`file.Format.Quotes = "bare"`)
+	noQuotes    = phrase.Option("quotes", "none").Where(ofFile).InGo(`file.Format.Quotes = "none"`)
+	decimalMark = phrase.Option("decimal", ".", ",").Where(ofFile).InGo(`file.Format.Decimal "." or ","`)
 )
 
 const ofFile = "in the file settings"
@@ -53,7 +53,7 @@ func FieldError(name string, cell []byte, err error) error {
 		return phrase.WithRemedy(err, phrase.Set(decimalMark))
 	}
 	if !utf8.Valid(cell) {
-		return phrase.WithRemedy(err, phrase.Of("save the file as UTF-8, or name its encoding, as in %s", someEncoding))
+		return phrase.WithRemedy(err, remedy.NameEncoding)
 	}
 	return err
 }

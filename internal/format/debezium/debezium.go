@@ -16,8 +16,8 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/change/plantext"
 	"github.com/tridentd/tridentd/internal/format/jsonvalue"
-	"github.com/tridentd/tridentd/internal/format/plantext"
 	"github.com/tridentd/tridentd/internal/format/schemaid"
 )
 
@@ -227,13 +227,6 @@ func NewDecoder(o Options, columns []Column, newReader NewReader, mem *vec.Arena
 
 // SetLookups implements schemaid.Decoder.
 func (d *Decoder) SetLookups(l *schemaid.Lookups) { d.readers.setLookups(l) }
-
-// IgnoreZones makes the decoder take the times without a zone for UTC, as release 7c4376b5 did.
-func (d *Decoder) IgnoreZones() {
-	for i := range d.columns {
-		d.columns[i].Local = nil
-	}
-}
 
 // Names returns the names of the columns.
 func Names(columns []Column) []string {

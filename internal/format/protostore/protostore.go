@@ -25,15 +25,15 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
-	"github.com/tridentd/tridentd/internal/base/protobytes"
+	"github.com/tridentd/tridentd/internal/base/value"
 )
 
 // maxDepth stops a cycle of messages. It is below the depth that proto.Unmarshal refuses.
 const maxDepth = 1000
 
 func init() {
-	protobytes.Marshal = marshal
-	protobytes.Unmarshal = unmarshal
+	value.MarshalProto = marshal
+	value.UnmarshalProto = unmarshal
 }
 
 func marshal(pointer any) ([]byte, error) {

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/twmb/avro"
+
+	"github.com/tridentd/tridentd/internal/base/safetext"
 )
 
 // laxNames accepts the names that Java does when it does not validate, such as namespaces with hyphens.
@@ -15,7 +17,7 @@ var laxNames = avro.WithLaxNames(func(string) error { return nil })
 // ParseAvro parses a reader or writer schema in JSON. Like the Java library behind a registry, it accepts any names,
 // and ignores invalid defaults and invalid logical types.
 func ParseAvro(text string) (*AvroSchema, error) {
-	text = PlainText(text)
+	text = safetext.Decode(text)
 	parsed, err := new(avro.SchemaCache).Parse(text)
 	if err != nil {
 		if parsed, err = parseWithValidDefaults(text); err != nil {

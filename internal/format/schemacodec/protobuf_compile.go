@@ -30,6 +30,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
+
+	"github.com/tridentd/tridentd/internal/base/safetext"
 )
 
 // googleTypes and confluentFiles are the files that a registry's schemas import without a reference, besides those
@@ -127,7 +129,7 @@ func parseProto(path, text string, implicit nameSet) (protocompile.SearchResult,
 			return protocompile.SearchResult{Proto: file}, nil
 		}
 	}
-	tree, err := parser.Parse(path, strings.NewReader(PlainText(text)), reporter.NewHandler(nil))
+	tree, err := parser.Parse(path, strings.NewReader(safetext.Decode(text)), reporter.NewHandler(nil))
 	if err != nil {
 		return protocompile.SearchResult{}, err
 	}

@@ -149,9 +149,8 @@ func (e *Env) Drop(name string) {
 	e.dropped[name] = true
 }
 
-// Keep removes all but the named fields and records, and the properties. It needs no node. It reports whether it has
-// kept a member of an object without the object.
-func (e *Env) Keep(names []string) (members bool) {
+// Keep removes all but the named fields and records, and the properties. It needs no node.
+func (e *Env) Keep(names []string) {
 	var kept []string
 	for _, name := range names {
 		switch {
@@ -169,17 +168,11 @@ func (e *Env) Keep(names []string) (members bool) {
 	}
 	for _, n := range e.Scope.Names() {
 		covers := func(name string) bool { return n == name || strings.HasPrefix(n, name+".") }
-		first, _, dotted := strings.Cut(n, ".")
-		switch {
-		case catalog.IsProperty(n):
-		case !slices.ContainsFunc(names, covers):
+		if !catalog.IsProperty(n) && !slices.ContainsFunc(names, covers) {
 			e.Scope.DeleteField(n)
-		case dotted && !slices.Contains(names, first):
-			members = true
 		}
 	}
 	e.open, e.kept = false, kept
-	return members
 }
 
 // Step returns the rel.Step of a node that takes the rows at this point. The caller then sets Node to that node.

@@ -22,7 +22,7 @@ func FileSourceSettings() []connector.Setting {
 		choice("compression", "The compression.", "none", "gzip", "zstd", "bzip2", "lz4"),
 		{
 			Name: "encoding", Kind: connector.String, Default: "detected",
-			Doc: "Needed for any encoding other than UTF-8, UTF-16 and UTF-32, such as `windows-1252`.",
+			Doc: "Needed for a file that is not UTF-8 and has no byte order mark, such as `windows-1252` or `utf-16le`.",
 		},
 		choice("line_end", "`cr`: CR ends lines too.", "lf", "cr"),
 		{Name: "separator", Kind: connector.String, Default: detected, Doc: "CSV: a character, or `tab`."},

@@ -10,9 +10,9 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/base/types"
+	"github.com/tridentd/tridentd/internal/change/plantext"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/format/debezium"
-	"github.com/tridentd/tridentd/internal/format/plantext"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
 	"github.com/tridentd/tridentd/internal/format/schemaid"
 	"github.com/tridentd/tridentd/internal/format/serde"
@@ -60,13 +60,11 @@ type Decode struct {
 	content  emitter.Content
 	optional []string
 	WholeTo  string
-	Renamed  bool // a column of the header line has lost its spaces
 	// For Avro and Protobuf, Settings holds the format's settings from the pipeline file, or nil if it has none. Schema
 	// is the schema that was loaded from them.
-	Settings     *setting.Node
-	Schema       *Schema
-	Changes      *debezium.Options // nil unless the kind is debezium
-	IgnoresZones bool              // applies to change events: see cdc.CorrectZones
+	Settings *setting.Node
+	Schema   *Schema
+	Changes  *debezium.Options // nil unless the kind is debezium
 
 	key            *Decode          // from decode_key; nil if keys are not decoded
 	serializer     serde.Serializer // empty unless this is a key in the format kafka

@@ -152,11 +152,7 @@ func (d *Decode) changeFormat(f *catalog.Format) {
 		Has:    func(path string) bool { return !strings.Contains(path, ".") },
 	}
 	f.Changes = func(columns []debezium.Column, mem *vec.Arena) *debezium.Decoder {
-		decoder := debezium.NewDecoder(*d.Changes, columns, d.changeReader(), mem)
-		if d.IgnoresZones {
-			decoder.IgnoreZones()
-		}
-		return decoder
+		return debezium.NewDecoder(*d.Changes, columns, d.changeReader(), mem)
 	}
 }
 

@@ -232,7 +232,6 @@ func (d *Declaration) headerOf(in fileInput, samples []file.Sample) []string {
 		case files[csvscan.Fold(name)] < headers:
 			partial = append(partial, trimmed)
 		case index.Find(trimmed) == index.Find(name):
-			in.decode.Renamed = in.decode.Renamed || trimmed != name
 			header = append(header, trimmed)
 		default:
 			header = append(header, name) // another column has the trimmed name

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/tridentd/tridentd/bucket"
-	"github.com/tridentd/tridentd/internal/base/envdir"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/lang/setting"
 )
 
@@ -29,7 +29,7 @@ func writtenPaths(root *setting.Node) []*setting.Node {
 // RedirectOutput resolves the relative paths that the pipeline writes against the output directory, if one is set. A
 // path that exists next to the pipeline file stays there, so that setting the variable never abandons earlier output.
 func RedirectOutput(root *setting.Node, env func(string) (string, bool), dir string) error {
-	output, _ := env(envdir.OutputVariable)
+	output, _ := env(cmdline.OutputDirVariable)
 	if output == "" {
 		return nil
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/connect/schema"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
 	"github.com/tridentd/tridentd/internal/lang/connectors"
@@ -228,7 +229,7 @@ func (d *Schema) read(path, message string) error {
 	if err != nil {
 		return fmt.Errorf("the schema can't be read: %w", err)
 	}
-	d.source = schemacodec.PlainText(string(text))
+	d.source = safetext.Decode(text)
 	if d.format == "avro" {
 		if err := d.parseAvro(string(text)); err != nil {
 			return fmt.Errorf("%s is not a valid Avro schema: %w", filepath.Base(path), err)

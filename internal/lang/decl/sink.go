@@ -78,11 +78,10 @@ type Sink struct {
 	Describe string         // the target's own description
 
 	// Only SQL sets these.
-	SQLTypes map[string]sqlfunc.Type // the types of its query's columns, by name
-	Locale   sqlfunc.Locale
-	WiderKey bool     // see sinkport.Form
-	Outdated bool     // see sinkport.Form
-	Warnings []string // a run logs them when it opens the sink
+	SQLTypes   map[string]sqlfunc.Type // the types of its query's columns, by name
+	Locale     sqlfunc.Locale
+	MinimalKey []string // see sinkport.Form
+	Warnings   []string // a run logs them when it opens the sink
 
 	decimalNumbers bool                         // it writes JSON with json_decimals: number
 	columnTypes    map[string]sqlsink.FieldType // the column types of a table; CheckFields fills it
@@ -186,7 +185,7 @@ func (s *Sink) Destination() string {
 	if s.Remove != nil {
 		parts = append(parts, "removed if "+s.Remove.Parsed.String())
 	}
-	if s.Locale.Zone != "" && s.Zone() != "" && !s.Outdated {
+	if s.Locale.Zone != "" && s.Zone() != "" {
 		parts = append(parts, "times in "+s.Locale.Zone)
 	}
 	parts = append(parts, s.Record.text()...)

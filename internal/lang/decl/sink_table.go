@@ -27,7 +27,7 @@ func (s *Sink) tableTypes(fields []schemacodec.Field) {
 
 // Form says how the sink writes its rows. It is complete once CheckFields has seen all paths.
 func (s *Sink) Form() sinkport.Form {
-	form := sinkport.Form{Types: map[string]sinkport.Type{}, WiderKey: s.WiderKey, Zone: s.Zone(), Outdated: s.Outdated}
+	form := sinkport.Form{Types: map[string]sinkport.Type{}, MinimalKey: s.MinimalKey, Zone: s.Zone()}
 	form.SQLTypes = s.File != nil && s.File.sqlTypes != nil
 	if s.hasFiles(filesink.FormParquet) {
 		form.Parquet = s.File.typeSettings()

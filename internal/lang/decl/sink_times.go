@@ -49,7 +49,7 @@ func (d *Encode) timeOfSchema(column string, t sqlfunc.Type) (to sqlfunc.Type, c
 func (s *Sink) inZone(column string, output *scalar.Expr) *scalar.Expr {
 	t := s.SQLTypes[column]
 	to, crosses := s.Encode.timeOfSchema(column, t)
-	if !crosses || s.Locale.Zone == "" || s.Outdated {
+	if !crosses || s.Locale.Zone == "" {
 		return nil
 	}
 	if t.Kind == sqlfunc.Date.Kind {

@@ -1,7 +1,6 @@
 package diag
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -10,8 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
+	"github.com/tridentd/tridentd/internal/base/safetext"
 )
 
 // This file turns a file as an editor has saved it into the text that a parser reads.
@@ -53,13 +51,7 @@ func NewReporter(name string, src []byte, d Dialect) (*Reporter, error) {
 			Hint: "keep data in files of its own",
 		}}
 	}
-	if bytes.HasPrefix(src, []byte("\xff\xfe")) || bytes.HasPrefix(src, []byte("\xfe\xff")) {
-		var err error
-		if src, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), src); err != nil {
-			return nil, Problems{{File: name, Msg: "the file is not valid UTF-16", Hint: "save it as UTF-8"}}
-		}
-	}
-	text := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(strings.TrimLeft(string(src), "\ufeff"))
+	text := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(safetext.Decode(src))
 	r := &Reporter{File: name, Text: text, Lines: strings.Split(text, "\n"), dialect: d}
 	r.Speller.Language = d.Language
 	for i, line := range r.Lines {

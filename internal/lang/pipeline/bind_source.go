@@ -15,15 +15,10 @@ import (
 
 // NewSource returns the source for a declaration, with its event time.
 func (b *Binder) NewSource(d *decl.Source) *bind.Source {
-	outdated := slices.Contains(b.Kept.Outdated, plan.OutdatedSource(d.Name))
-	d.Decode.IgnoresZones = outdated && d.SQLColumns == nil // pipelines in SQL have never ignored zones
 	d.Decode.InSQL = d.SQLColumns != nil
 	format := d.Decode.Format(b.Reporter, d.Header)
 	for _, c := range d.SQLColumns {
 		format.DeclareSQL(c)
-	}
-	if outdated { // see plan.ColumnTypes
-		format.SQL = nil
 	}
 	s := b.Builder.Source(d.Name, &format)
 	b.Catalog.Sources[d.Name] = &catalog.Source{Format: s.Format}

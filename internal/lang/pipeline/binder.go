@@ -3,7 +3,7 @@ package pipeline
 import (
 	"slices"
 
-	"github.com/tridentd/tridentd/internal/base/transient"
+	"github.com/tridentd/tridentd/internal/base/usercode"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/rules"
@@ -35,7 +35,7 @@ func newBinder(r *decl.ExprReader, d *decl.Declaration, kept Choices) *Binder {
 	return &Binder{
 		ExprReader: r, Decl: d, Builder: bind.NewBuilder(), Kept: kept,
 		Catalog: catalog.Catalog{
-			Sources: map[string]*catalog.Source{}, Tables: map[string]*catalog.Table{}, IsTransient: transient.Is,
+			Sources: map[string]*catalog.Source{}, Tables: map[string]*catalog.Table{}, IsTransient: usercode.IsTransient,
 		},
 		Report: plan.Report{SinkStates: map[string][]string{}},
 	}

@@ -72,7 +72,6 @@ func (p *Pipeline) compileWith(copies []string) (*plan.Plan, error) {
 	if err := p.planFills(pl); err != nil {
 		return nil, err
 	}
-	p.correctColumnNames(pl)
 	pl.Functions = p.functions
 	d := p.Decl
 	pl.Name = d.Name
@@ -108,8 +107,6 @@ func (p *Pipeline) compileWith(copies []string) (*plan.Plan, error) {
 	for _, q := range pl.Queries {
 		pl.Lines = append(pl.Lines, q.Lines...)
 	}
-	p.correctSchemas(pl)
-	p.correctSinkValues(pl)
 	pl.SetOwnOutput(d.OwnOutput())
 	pl.SinkTraits = p.sinkTraits()
 	p.planTransactions(pl)
@@ -123,18 +120,11 @@ func (p *Pipeline) compileWith(copies []string) (*plan.Plan, error) {
 
 // compileFor implements plan.Compiler. If the choices affect the relational plan, it parses the file's text again.
 func (p *Pipeline) compileFor(c plan.Choices) (*plan.Plan, error) {
-	if len(c.NonRetracting)+len(c.Outdated)+len(c.QueryPlans)+len(c.Separate) == 0 && c.Joins.IsZero() {
+	if len(c.QueryPlans)+len(c.Separate) == 0 && c.Joins.IsZero() {
 		return p.compileWith(c.Copies)
 	}
 	kept := Choices{Choices: c, Adopted: p.Binder.Kept.Adopted, Import: p.Binder.Kept.Import}
 	kept.SinkKeys = p.Binder.Kept.SinkKeys
-	p.compiling.Lock()
-	for _, op := range p.Binder.Written.Operators {
-		if s := op.Base().State; s != nil && s.TTL != nil && p.Binder.Builder.Retracted(op) {
-			kept.RetractingTTLs = append(kept.RetractingTTLs, s.Name)
-		}
-	}
-	p.compiling.Unlock()
 	old, err := p.reparse(kept)
 	if err != nil {
 		return nil, err

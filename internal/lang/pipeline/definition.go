@@ -26,7 +26,7 @@ func (p *Pipeline) definition(computed Description) *plan.Definition {
 			})
 		}
 		zoned := func(t decl.Type) bool { return t.Time != nil && t.Time.Zone != nil }
-		if s.Decode.Changes != nil && !s.Decode.IgnoresZones && slices.ContainsFunc(s.Decode.Types, zoned) {
+		if s.Decode.Changes != nil && slices.ContainsFunc(s.Decode.Types, zoned) {
 			part.Settings = append(part.Settings, cdc.ZoneSetting)
 		}
 		if s.Decode.SkipTombstones {

@@ -80,13 +80,10 @@ type Description struct {
 	LostColumnRemedy string
 }
 
-// Choices make a file compile to the plan that an existing store needs, for example with the semantics or the query
+// Choices make a file compile to the plan that an existing store needs, for example with the query
 // plans of an earlier release. They are zero for a new store.
 type Choices struct {
 	plan.Choices
-	// RetractingTTLs names the states that have a TTL and receive retractions in the corrected plan. If an outdated
-	// state upstream makes the input of such a state append-only, its TTL also keeps the old behaviour.
-	RetractingTTLs []string
 	// Adopted lists the column types that are taken from the database instead of the file.
 	Adopted []receiver.Adoption
 	// Import has the views of the database that the file follows. It may be nil.

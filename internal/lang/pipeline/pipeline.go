@@ -11,7 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/decl"
 	"github.com/tridentd/tridentd/internal/lang/diag"
 	"github.com/tridentd/tridentd/internal/lang/expr"
-	"github.com/tridentd/tridentd/internal/plan/released"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // Options configure how a pipeline file is read. spec.Options documents them.
@@ -59,8 +59,6 @@ func keepingLast(reparse func(Choices) (*Pipeline, error)) func(Choices) (*Pipel
 		}
 		kept.QueryPlans = slices.Clone(kept.QueryPlans) // the caller may change its lists
 		kept.Adopted = slices.Clone(kept.Adopted)
-		kept.Outdated = slices.Clone(kept.Outdated)
-		kept.NonRetracting = slices.Clone(kept.NonRetracting)
 		p, err := reparse(kept)
 		if err != nil {
 			return nil, err
@@ -136,9 +134,5 @@ func (p *Pipeline) Dir() string { return p.Decl.Dir }
 // Notes returns remarks about the pipeline that are not errors.
 func (p *Pipeline) Notes() []string { return slices.Clone(p.Decl.Notes) }
 
-// Plan compiles the pipeline into a new plan, which is for this module's own use. engine.Pipeline.Plan lists the
-// members that other programs may read.
-func (p *Pipeline) Plan() (*released.Plan, error) {
-	pl, err := p.Compile()
-	return released.Of(pl), err
-}
+// Plan is Compile, under the name that engine.FromSpec needs.
+func (p *Pipeline) Plan() (*plan.Plan, error) { return p.Compile() }

@@ -75,7 +75,7 @@ func (b *Binder) OperatorCauses(op rel.Operator) (causes []string) {
 		add(counts && !b.Builder.Retracted(op), arrivalOrder)
 		add(w != nil && (!counts || !b.Builder.Retracted(op)), "rows are dropped when the window's retention ends")
 		for _, v := range op.Values {
-			if !b.Builder.Retracted(op) || op.KeepsReplaced {
+			if !b.Builder.Retracted(op) {
 				causes = append(causes, functionCauses(v, b.Builder.Retracts(op))...)
 			}
 		}

@@ -19,57 +19,18 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/lang/decl"
 	"github.com/tridentd/tridentd/internal/lang/diag"
-	"github.com/tridentd/tridentd/internal/lang/setting"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/roworder"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/deadletter"
 	"github.com/tridentd/tridentd/sink/filesink"
-	"github.com/tridentd/tridentd/txstate"
 )
-
-// sinkValues corrects how sinks write documents and bytes. Earlier releases wrote them as if every sink's format were
-// JSON.
-var sinkValues = plan.Correction{Name: "sink-values", Since: txstate.Semantics4}
-
-// dottedColumns corrects sinks in SQL that have a column "a.b" followed by a column a. Earlier releases treated the
-// first as a member of the second.
-var dottedColumns = plan.Correction{Name: "dotted-columns", Since: txstate.Semantics5}
-
-// followsDottedColumn reports whether a column such as a comes after a column such as "a.b".
-func followsDottedColumn(columns []*setting.Node) bool {
-	for i, c := range columns {
-		if strings.Contains(c.Text, ".") { // only a name without a dot was taken for a record
-			continue
-		}
-		isMember := func(earlier *setting.Node) bool { return strings.HasPrefix(earlier.Text, c.Text+".") }
-		if slices.ContainsFunc(columns[:i], isMember) {
-			return true
-		}
-	}
-	return false
-}
-
-// correctSinkValues declares those corrections that can change the output of a sink.
-func (p *Pipeline) correctSinkValues(pl *plan.Plan) {
-	for _, s := range p.Decl.Sinks {
-		if p.Binder.Builder.FlatNames && followsDottedColumn(s.Fields) {
-			pl.Correct(dottedColumns)
-		}
-		for column, t := range s.SQLTypes { // order: any of them has the same effect
-			if s.WritesDocumentText(t) || s.WritesDocumentValue(column, t) || s.WritesBytes(t) {
-				pl.Correct(sinkValues)
-			}
-		}
-	}
-}
 
 // planSinks returns the sinks of the plan, including the dead-letter sink, sorted by name.
 func (p *Pipeline) planSinks() []*catalog.Sink {
 	var all []*catalog.Sink
 	for _, s := range p.Decl.Sinks {
 		out := &catalog.Sink{Connector: p.planSink(s.Name, s.Text(), s), NewValidator: s.NewValidator}
-		out.Connector.KeepsEmpty = s.Encode.Plain()
 		need, _ := roworder.NeedOf(s.Target)
 		out.Keyed = need == roworder.KeyOrder || s.Key != nil || s.Table && len(s.RemovalKey()) > 0
 		if s.Encode.Schema != nil {
@@ -159,7 +120,7 @@ func (p *Pipeline) planSink(name, describe string, s *decl.Sink) plan.Sink {
 			cmp.Or(env.Logger, hclog.NewNullLogger()).Warn(text)
 		}
 		if formed, ok := sinkport.As[sinkport.Formed](opened); ok {
-			formed.SetForm(s.Form(), sinkport.CorrectionRemedy(s.Deletes != nil, s.Name))
+			formed.SetForm(s.Form())
 		}
 		return opened, nil
 	}

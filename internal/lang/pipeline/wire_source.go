@@ -95,18 +95,6 @@ type exportedSource interface {
 	Exporter(pipeline, id, place string, env emitter.Env) (txstate.Mirror, error)
 }
 
-// correctSchemas declares the corrections for sources that read records with schema IDs, or change events.
-func (p *Pipeline) correctSchemas(pl *plan.Plan) {
-	for _, s := range p.Decl.Sources {
-		if d := s.Decode.Schema; d != nil && d.Registry != nil {
-			pl.Correct(plan.SchemaResolution)
-		}
-		if s.Decode.Changes != nil {
-			pl.Correct(cdc.Correction)
-		}
-	}
-}
-
 // planTransactions makes batches end between the database's transactions, for the sources that have the setting
 // transactions.
 func (p *Pipeline) planTransactions(pl *plan.Plan) {
@@ -115,13 +103,4 @@ func (p *Pipeline) planTransactions(pl *plan.Plan) {
 		sources[s.Name] = s.Decode.Transactions()
 	}
 	cdc.InstallTransactions(pl, sources)
-}
-
-// correctColumnNames declares the correction for sinks that write the names of a header line without their spaces.
-func (p *Pipeline) correctColumnNames(pl *plan.Plan) {
-	for _, s := range p.Decl.Sources {
-		if s.Decode.Renamed && s.Decode.WholeTo != "" {
-			pl.Correct(plan.Correction{Name: "column-names", Since: txstate.SemanticsStableDigests})
-		}
-	}
 }

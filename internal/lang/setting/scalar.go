@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/timefmt"
 	"github.com/tridentd/tridentd/internal/lang/diag"
 )
 
@@ -126,7 +128,7 @@ func parseScalar(n *Node) (err error) {
 			return err
 		}
 		if n.Int < f.Min {
-			return belowMinimum(f.Min, sizeText(f.Min))
+			return belowMinimum(f.Min, phrase.Bytes(f.Min))
 		}
 	case Share:
 		if n.Share, err = parseShare(n.Text); err != nil {
@@ -166,33 +168,13 @@ func belowMinimum(least int64, text string) error {
 	return errors.New("it must be at least " + text)
 }
 
-// ParseDuration reads a duration as time.ParseDuration does, and also days, as in "7d" or "1.5d". It rejects
-// negative ones.
+// ParseDuration is timefmt.ParseDuration for a setting, which cannot be negative.
 func ParseDuration(s string) (time.Duration, error) {
-	form := errors.New(`a duration is a number and a unit, as in "500ms", "10s", "24h" or "7d"`)
-	rest, days := s, time.Duration(0)
-	if i := strings.IndexByte(s, 'd'); i > 0 {
-		n, err := strconv.ParseFloat(s[:i], 64)
-		if err != nil || strings.ContainsAny(s[:i], "eExXpP_nN") {
-			return 0, form
-		}
-		if math.Abs(n) > 100_000 {
-			return 0, fmt.Errorf("%s is more than 100,000 days", s)
-		}
-		days, rest = time.Duration(n*float64(24*time.Hour)), s[i+1:]
-		if rest == "" {
-			rest = "0"
-		}
-	}
-	d, err := time.ParseDuration(rest)
-	if err != nil {
-		return 0, form
-	}
-	d += days
+	d, err := timefmt.ParseDuration(s)
 	if d < 0 {
 		return 0, errors.New("a duration can't be negative here")
 	}
-	return d, nil
+	return d, err
 }
 
 // parseShare reads a share that is written as a percentage or as a fraction of 1.
@@ -243,17 +225,6 @@ func parseSize(s string) (int64, error) {
 		return 0, fmt.Errorf("%s is too large", s)
 	}
 	return n * factor, nil
-}
-
-// sizeText is the inverse of parseSize. It uses the largest unit that keeps the number whole.
-func sizeText(n int64) string {
-	suffix, factor := "B", int64(1)
-	for _, u := range sizeUnits {
-		if n%u.factor == 0 && u.factor > factor {
-			suffix, factor = u.suffix, u.factor
-		}
-	}
-	return strconv.FormatInt(n/factor, 10) + suffix
 }
 
 // checkAs returns an error if s is not a name of the given kind.

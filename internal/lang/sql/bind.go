@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/compile/lower"
-	"github.com/tridentd/tridentd/internal/compile/planner"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/lang/bind"
@@ -75,7 +74,7 @@ func (s *script) Bind(b *pipeline.Binder) {
 // addQuery adds a view or a sink to the plan.
 func (s *script) addQuery(l *lower.Lowerer, q *query) {
 	b := s.binder
-	q.result = l.Query(planner.RefuseTimeMargins(q.root), q.columnNames(), q.stepLabel())
+	q.result = l.Query(q.root, q.columnNames(), q.label())
 	if q.sink {
 		q.target = b.Decl.Sinks[slices.IndexFunc(b.Decl.Sinks, func(d *decl.Sink) bool { return d.Name == q.Name })]
 	} else {

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/compile/planner"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -34,7 +34,7 @@ func wordCost(c planner.Cost) plan.Cost {
 	words := costWords[c.Kind]
 	text := words.step
 	if len(c.Inputs) > 0 {
-		text += " over " + humanize.And(c.Inputs)
+		text += " over " + phrase.And(c.Inputs)
 	}
 	text += " " + words.does
 	if c.Keyed {

@@ -160,7 +160,7 @@ func (s *script) dedupLines() (all []string) {
 func (s *script) completeDedups(pl *plan.Plan) {
 	def := pl.Definition
 	for _, d := range s.dedups {
-		pl.Exchanges, _ = ttl.Correct(pl.Exchanges, func(state string) bool { return state != d.operator.State.Name })
+		pl.Exchanges, _ = ttl.ExpireByRows(pl.Exchanges, []string{d.operator.State.Name})
 		source := &def.Sources[slices.IndexFunc(def.Sources, func(p plan.Part) bool { return p.Name == d.table.Name })]
 		source.Settings = append(source.Settings, plan.Setting{Name: dedupOption, Value: d.text()})
 		state := def.State(d.operator.State.Name)

@@ -7,7 +7,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/base/types"
-	"github.com/tridentd/tridentd/internal/compile/continuity"
+	"github.com/tridentd/tridentd/internal/change/continuity"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/op/stored"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -50,9 +50,6 @@ func (s *script) Define(d *plan.Definition) {
 		if q.sink {
 			d.Sinks = append(d.Sinks, s.defineSink(d, q))
 		}
-	}
-	for _, q := range s.stopped {
-		d.Queries = append(d.Queries, q.chosen)
 	}
 	sorting.Sort(d.Queries, func(a, b plan.QueryPlan) int { return strings.Compare(a.Name, b.Name) })
 	s.defineIndexes(d)

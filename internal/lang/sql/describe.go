@@ -74,7 +74,7 @@ func (s *script) columns() map[string][]plan.SQLColumn {
 	for _, t := range s.content.Tables {
 		add(t.Name, t.Columns, t.Key)
 	}
-	for _, q := range slices.Concat(s.queries, s.stopped) {
+	for _, q := range s.queries {
 		if !q.sink {
 			add(q.Name, q.Bound.Columns, nil)
 		}

@@ -37,7 +37,6 @@ func (s *script) planOrImplyFinal(q *query, chosen []plan.QueryPlan) error {
 		q.notFinal, _ = errors.AsType[*planner.NotFinalError](refusal)
 		return err // if that is nil, script.sink refuses the changing rows
 	}
-	delete(s.withCopies, q.Name)
 	q.Bound = final
 	q.root = nil
 	return s.plan(q, chosen)
@@ -46,6 +45,6 @@ func (s *script) planOrImplyFinal(q *query, chosen []plan.QueryPlan) error {
 // tryFinal returns the error that the planner would have for a query with emit = 'final'.
 func (s *script) tryFinal(q *query) error {
 	final := q.Bound.AsFinal()
-	_, err := s.planTree(final.Root, final.IDs, 0, s.hints[q.Name])
+	_, err := s.planTree(final.Root, final.IDs, s.hints[q.Name])
 	return err
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/tridentd/tridentd/engine/enginetest"
 	"github.com/tridentd/tridentd/internal/lang/pipeline"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
 )
 
 const eventTime = ", event_time = 'at', lateness = '2h'"
@@ -115,8 +114,8 @@ func TestFinalRowsAreThoseOfThePlainQuery(t *testing.T) {
 		whole["sales"] = append(whole["sales"], in["sales"]...)
 		whole["payments"] = append(whole["payments"], in["payments"]...)
 	}
-	r := enginetest.Run(t, engine.Wrap(released.Of(compileText(t, final))), batches...)
-	judge := enginetest.Run(t, engine.Wrap(released.Of(compileText(t, plain))), whole)
+	r := enginetest.Run(t, engine.Wrap(compileText(t, final)), batches...)
+	judge := enginetest.Run(t, engine.Wrap(compileText(t, plain)), whole)
 	if rejected := r.Rejected(); len(rejected) > 0 {
 		t.Errorf("rejected: %v", rejected[0])
 	}
@@ -138,7 +137,7 @@ func TestFinalRowsAreThoseOfThePlainQuery(t *testing.T) {
 func TestAWindowOverWindowsClosesWithItsLastPart(t *testing.T) {
 	pl := compileText(t, salesAndPayments+"CREATE TABLE out WITH (connector = 'file', dir = 'o') AS "+finalQueries["nested"])
 	midnight := firstSale.AddDate(0, 0, 1)
-	r := enginetest.Run(t, engine.Wrap(released.Of(pl)), enginetest.Input{"sales": {`{"x":7,"at":"2023-03-24T09:30:00Z"}`}},
+	r := enginetest.Run(t, engine.Wrap(pl), enginetest.Input{"sales": {`{"x":7,"at":"2023-03-24T09:30:00Z"}`}},
 		enginetest.AdvanceTo(midnight.Add(-time.Microsecond)), enginetest.AdvanceTo(midnight))
 	if early, due := r.Output("out", 2), r.Output("out", 3); len(early) != 0 || len(due) != 1 {
 		t.Errorf("%d rows before midnight, and %d at midnight", len(early), len(due))
@@ -149,7 +148,7 @@ func TestFinalOperatorsRejectLateRecords(t *testing.T) {
 	for _, query := range []string{finalQueries["lag"], "SELECT date_trunc('hour', at), sum(x) FROM sales GROUP BY 1"} {
 		pl := compileText(t, salesAndPayments+"CREATE TABLE out WITH (connector = 'file', dir = 'o') AS "+query)
 		sale := enginetest.Input{"sales": {`{"x":7,"at":"2023-03-24T09:30:00Z"}`}}
-		r := enginetest.Run(t, engine.Wrap(released.Of(pl)), sale, enginetest.AdvanceTo(firstSale.Add(10*time.Hour)), sale)
+		r := enginetest.Run(t, engine.Wrap(pl), sale, enginetest.AdvanceTo(firstSale.Add(10*time.Hour)), sale)
 		if rows := writtenRows(r, "out"); len(rows) != 1 || len(r.Rejected()) != 1 {
 			t.Errorf("%s: wrote %s, and rejected %v", query, rows, r.Rejected())
 		}
@@ -166,7 +165,7 @@ func TestFinalRowsPassThroughLookups(t *testing.T) {
 		CREATE TABLE out WITH (connector = 'file', dir = 'o') AS SELECT max(x * factor)
 			FROM running s JOIN factors FOR SYSTEM_TIME AS OF proctime() f ON f.k = s.k, tumble(at, interval '1 day')
 			GROUP BY window_start;`)
-	r := enginetest.Run(t, engine.Wrap(released.Of(pl)), enginetest.Input{
+	r := enginetest.Run(t, engine.Wrap(pl), enginetest.Input{
 		"rates":   {`{"k":1,"rate":2,"since":"2023-03-24T00:00:00Z"}`, `{"k":1,"rate":3,"since":"2023-03-24T10:00:00Z"}`},
 		"factors": {`{"k":1,"factor":10}`},
 		"sales":   {`{"k":1,"x":1,"at":"2023-03-24T09:00:00Z"}`, `{"k":1,"x":5,"at":"2023-03-24T11:00:00Z"}`},
@@ -186,7 +185,7 @@ func TestWindowOffsets(t *testing.T) {
 		for _, grouping := range []string{"", " GROUP BY 1"} {
 			pl := compileText(t, salesAndPayments+
 				"CREATE TABLE out WITH (connector = 'file', dir = 'o') AS SELECT window_start FROM sales, "+call+grouping)
-			r := enginetest.Run(t, engine.Wrap(released.Of(pl)), enginetest.Input{"sales": {`{"at":"2023-03-24T09:30:00Z"}`}},
+			r := enginetest.Run(t, engine.Wrap(pl), enginetest.Input{"sales": {`{"at":"2023-03-24T09:30:00Z"}`}},
 				enginetest.AdvanceTo(firstSale.AddDate(0, 1, 0)))
 			if rows := writtenRows(r, "out"); len(rows) == 0 || !strings.Contains(rows[0], want) {
 				t.Errorf("%s%s: got %s, want the first window at %s", call, grouping, rows, want)

@@ -4,11 +4,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tridentd/tridentd/internal/change/definition"
+	"github.com/tridentd/tridentd/internal/change/plandiff"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/lang/pipeline"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/plandiff"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
 )
 
 func TestANewVersionOfAFunctionInARecordChangesItsSink(t *testing.T) {

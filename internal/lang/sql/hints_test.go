@@ -8,6 +8,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/lower"
+	"github.com/tridentd/tridentd/internal/compile/planner"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -108,24 +109,20 @@ func TestChangedHintsRefillNothing(t *testing.T) {
 	}
 }
 
-func TestPlansBeforeSeeksAreKept(t *testing.T) {
-	requirePlansAreKept(t, algebra.BeforeSeeks, []string{
+func TestPlansWithoutSeeksAreKept(t *testing.T) {
+	requirePlansAreKept(t, "seek_alternatives", []string{
 		"SELECT t.id, p.id AS person, tenant FROM tickets t JOIN people p ON p.email = t.email OR p.id = t.id",
 		"SELECT t.id, p.id AS person, tenant FROM tickets t LEFT JOIN people p ON p.email IN (t.email, t.sku)",
 		"SELECT t.id, sku FROM tickets t WHERE EXISTS (SELECT FROM people p WHERE p.email IN (t.email, t.sku))",
-		"SELECT p.id, l.* FROM people p, LATERAL (SELECT sku, min(sku) OVER () FROM goods WHERE tenant = p.id LIMIT 1) l",
-		"SELECT id, sum(tenant) OVER (ORDER BY id ROWS BETWEEN 3 PRECEDING AND 0 FOLLOWING) FROM people",
-		tenantQuery + " WHERE t.id > 5",
 	})
 }
 
-func TestPlansBeforeListsAreKept(t *testing.T) {
+func TestPlansWithoutRulesForListsAreKept(t *testing.T) {
 	const words = " string_to_table(t.email, '.') w "
-	requirePlansAreKept(t, algebra.BeforeLists, []string{
+	requirePlansAreKept(t, "index_lists fold_lists narrow_elements", []string{
 		"SELECT id, (SELECT max(w) FROM" + words + ") FROM tickets t",
 		"SELECT id, w FROM tickets t LEFT JOIN" + words + "ON true",
 		"SELECT id, l.* FROM tickets t, LATERAL (SELECT w, count(*) FROM" + words + "GROUP BY w) l",
-		"SELECT id, (SELECT max(p.id) FROM" + words + "JOIN people p ON p.email = w) FROM tickets t",
 		"SELECT t.id, w FROM tickets t, people p," + words + "WHERE p.id = w::int",
 		"SELECT id, m, n, rank() OVER (ORDER BY w) FROM tickets t, string_to_table(email, '.') WITH ORDINALITY a (w, m), " +
 			"string_to_table(sku, '.') WITH ORDINALITY b (x, n) WHERE w = x",
@@ -136,13 +133,13 @@ func TestPlansBeforeListsAreKept(t *testing.T) {
 	})
 }
 
-func TestPlansBeforeDeferredListsAreKept(t *testing.T) {
+func TestPlansWithoutDeferredListsAreKept(t *testing.T) {
 	const (
 		within = " b.at BETWEEN a.at AND a.at + interval '1 hour'"
 		visits = "CREATE TABLE visits (id int, ids text, at timestamptz) " +
 			"WITH (connector = 'file', paths = 'v', format = 'json', event_time = 'at');"
 	)
-	requirePlansOverAreKept(t, tenantTables+visits, algebra.BeforeDeferredLists, []string{
+	requirePlansOverAreKept(t, tenantTables+visits, "defer_lists guard_lists", []string{
 		"SELECT a.id FROM visits a, unnest(a.ids::int[]) i JOIN visits b ON b.id = i WHERE" + within,
 		"SELECT id FROM visits a JOIN visits b USING (id) WHERE 1 IN (SELECT unnest(a.ids::int[])) AND" + within,
 		"SELECT id FROM visits a JOIN visits b USING (id) WHERE 1 IN (SELECT unnest(a.ids::int[]))",
@@ -151,28 +148,29 @@ func TestPlansBeforeDeferredListsAreKept(t *testing.T) {
 	})
 }
 
-func TestPlansWhoseJoinsCatchMemoryLimitsAreKept(t *testing.T) {
-	requirePlansAreKept(t, algebra.BeforeLists, []string{
-		"SELECT t.id, tenant FROM tickets t JOIN people p ON p.email = t.email OR p.id = t.sku::int",
-		"SELECT t.id, tenant FROM tickets t LEFT JOIN people p ON p.id < t.sku::int",
-		"SELECT id, (SELECT t.email FROM tickets t WHERE sku::int < p.id ORDER BY sku::int DESC LIMIT 1) FROM people p",
+// planWithout calls a function while the planner lacks some rules, as that of an earlier release did. The test must not
+// be parallel.
+func planWithout(rules string, plan func() (*algebra.Node, error)) (*algebra.Node, error) {
+	all := planner.Rules
+	defer func() { planner.Rules = all }()
+	planner.Rules = slices.DeleteFunc(slices.Clone(all), func(r planner.Rule) bool {
+		return slices.Contains(strings.Fields(rules), r.Name)
 	})
+	return plan()
 }
 
-// requirePlansAreKept checks queries whose plans have changed since an age.
-func requirePlansAreKept(t *testing.T, age algebra.Age, queries []string) {
+// requirePlansAreKept checks queries whose stored plans were made without some rules.
+func requirePlansAreKept(t *testing.T, rules string, queries []string) {
 	t.Helper()
-	requirePlansOverAreKept(t, tenantTables, age, queries)
+	requirePlansOverAreKept(t, tenantTables, rules, queries)
 }
 
-func requirePlansOverAreKept(t *testing.T, tables string, age algebra.Age, queries []string) {
+func requirePlansOverAreKept(t *testing.T, tables, rules string, queries []string) {
 	t.Helper()
 	for _, query := range queries {
 		file := tables + "CREATE MATERIALIZED VIEW v AS " + query + ";"
-		bindings := slices.Collect(sqlfile.Read("p.sql", file, nil, nil).Views[0].Bound.Bindings)
-		old := bindings[len(bindings)-1]
-		s := &script{ages: map[string]algebra.Age{}}
-		root, err := s.planTree(old.Root, old.IDs, age, nil)
+		old := sqlfile.Read("p.sql", file, nil, nil).Views[0].Bound
+		root, err := planWithout(rules, func() (*algebra.Node, error) { return new(script).planTree(old.Root, old.IDs, nil) })
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -190,9 +188,6 @@ func requirePlansOverAreKept(t *testing.T, tables string, age algebra.Age, queri
 		}
 		if was, is := keyOfView(t, stored), keyOfView(t, fresh); was != is {
 			t.Errorf("%s: the key %s has become %s", query, was, is)
-		}
-		if lacking := fresh.CorrectionsOf(earlier); lacking != nil {
-			t.Errorf("%s: the earlier plan lacks %q", query, lacking)
 		}
 		requireSameOperators(t, stored, file)
 	}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -31,7 +31,7 @@ func (s *script) sharedText() string {
 // sharedLines describes those indexes for people.
 func (s *script) sharedLines() (all []string) {
 	for i, x := range s.shared {
-		all = append(all, fmt.Sprintf("%s for %s  [state %s]", s.roleOf(s.operators[i]), humanize.And(x.Joins()), x.State))
+		all = append(all, fmt.Sprintf("%s for %s  [state %s]", s.roleOf(s.operators[i]), phrase.And(x.Joins()), x.State))
 	}
 	return all
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/tridentd/tridentd/engine/enginetest"
 	"github.com/tridentd/tridentd/internal/lang/pipeline"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
-	"github.com/tridentd/tridentd/internal/plan/released"
 )
 
 const keylessFile = `
@@ -226,7 +225,7 @@ func TestTableWithoutKeyRunsOnSlots(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	pl, err := released.Unwrap(pipelineOf(t, keylessFile).Plan())
+	pl, err := pipelineOf(t, keylessFile).Plan()
 	check(err)
 	rng := rand.New(rand.NewPCG(1, 0))
 	var steps []scripted.Step

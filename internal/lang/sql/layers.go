@@ -9,7 +9,6 @@ import (
 
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/lower"
-	"github.com/tridentd/tridentd/internal/compile/planner"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -29,12 +28,8 @@ type layers struct {
 // layerVersion is all that decides the plan of a layer.
 type layerVersion struct {
 	bound *algebra.Layer
-	age   algebra.Age
 	hints string // the hints, formatted as text
 }
-
-// oldestWithLayers is the age of the first release that had layers.
-const oldestWithLayers = algebra.BeforeSeeks
 
 func newLayers(chosen []plan.QueryPlan) layers {
 	ls := layers{
@@ -51,22 +46,20 @@ func newLayers(chosen []plan.QueryPlan) layers {
 }
 
 func (ls *layers) add(digest string, root *algebra.Node) *algebra.Layer {
-	l := &algebra.Layer{Root: planner.RefuseTimeMargins(root), Columns: root.Columns[0], Digest: digest}
+	l := &algebra.Layer{Root: root, Columns: root.Columns[0], Digest: digest}
 	ls.byDigest[digest] = l
 	return l
 }
 
-// planLayer implements algebra.Columns.PlanLayer. age and hints are those of the reader. They apply to a plain view, which
+// planLayer implements algebra.Columns.PlanLayer. hints are those of the reader. They apply to a plain view, which
 // has no stored plan of its own.
-func (s *script) planLayer(bound *algebra.Layer, age algebra.Age, hints algebra.Hints) (*algebra.Layer, error) {
+func (s *script) planLayer(bound *algebra.Layer, hints algebra.Hints) (*algebra.Layer, error) {
 	name := bound.Root.Name
 	version := layerVersion{bound: bound}
 	if bound.Plain {
-		age = min(age, oldestWithLayers)
 		hints = hints.For(bound.Root)
-		version = layerVersion{bound, age, fmt.Sprint(hints)}
+		version = layerVersion{bound, fmt.Sprint(hints)}
 	} else {
-		age = s.ages[name]
 		hints = s.hints[name]
 	}
 	if l := s.layers.planned[version]; l != nil {
@@ -75,20 +68,56 @@ func (s *script) planLayer(bound *algebra.Layer, age algebra.Age, hints algebra.
 	root := s.layers.ofViews[bound.Root.In[0]]
 	if root == nil || root.Name != name || !slices.Equal(root.Columns[0], bound.Columns) {
 		var err error
-		if root, err = s.planTree(bound.Root, bound.IDs.Fork(), age, hints); err != nil {
+		if root, err = s.planTree(bound.Root, bound.IDs.Fork(), hints); err != nil {
 			return nil, err
 		}
 	}
+	l, err := s.layers.store(root)
+	if err != nil {
+		return nil, err
+	}
+	s.layers.planned[version] = l
+	return l, nil
+}
+
+// store makes a layer of the plan of a view.
+func (ls *layers) store(root *algebra.Node) (*algebra.Layer, error) {
 	encoded, err := algebra.Marshal(root)
 	if err != nil {
 		return nil, err
 	}
 	sum := sha256.Sum256(encoded)
-	l := s.layers.add(hex.EncodeToString(sum[:16]), root)
-	s.layers.encoded[l.Digest] = encoded
-	s.layers.planned[version] = l
-	s.layers.byView[name] = append(s.layers.byView[name], l)
+	l := ls.add(hex.EncodeToString(sum[:16]), root)
+	ls.encoded[l.Digest] = encoded
+	ls.byView[root.Name] = append(ls.byView[root.Name], l)
 	return l, nil
+}
+
+// offerToReaders lets the queries that are planned later refer to the stored plan of a view.
+func (s *script) offerToReaders(view *query) {
+	root := view.root.Copy()
+	root.KeepsOrder = false
+	root.Hints = nil
+	root.Inherited = nil
+	l, err := s.layers.store(root)
+	if err != nil {
+		s.Add(s.pos(view.At), "run the build that has written the store",
+			"this build cannot encode the stored plan of %s: %v", view.Name, err)
+		return
+	}
+	s.storedViews[view.Name] = l
+}
+
+// spellingsOf returns the expressions of some plans and of their layers, as they are written.
+func spellingsOf(plans []*algebra.Node) lower.Spellings {
+	spellings := lower.Spellings{}
+	for _, root := range plans {
+		spellings.Add(root)
+	}
+	for _, l := range layersBelow(plans) {
+		spellings.Add(l.Root)
+	}
+	return spellings
 }
 
 // loadLayer returns a layer of the stored plan of a query. fresh has the plans that the query would get today.
@@ -104,16 +133,12 @@ func (s *script) loadLayer(digest string, fresh []*algebra.Node) (*algebra.Layer
 	if err != nil {
 		return nil, err
 	}
-	written := s.layers.byView[root.Name]
 	spellings := lower.Spellings{}
-	if written == nil { // the view has another name, or is copied now
-		written = layersBelow(fresh)
-		for _, tree := range fresh {
-			spellings.Add(tree)
-		}
-	}
-	for _, l := range written {
+	for _, l := range s.layers.byView[root.Name] {
 		spellings.Add(l.Root)
+	}
+	if len(spellings) == 0 { // the view has another name, or is copied now
+		spellings = spellingsOf(fresh)
 	}
 	return s.layers.add(digest, spellings.Restore(root)), nil
 }
@@ -160,29 +185,4 @@ func (s *script) storedLayers() (all []plan.QueryPlan) {
 		all = append(all, plan.QueryPlan{Query: l.Digest, Plan: s.layers.encoded[l.Digest]})
 	}
 	return all
-}
-
-// keepCopies binds a query without layers if its stored plan was made that way. It does the same for a new query over
-// such a view, which could otherwise arrive at other operators than the store has for the view.
-func (s *script) keepCopies(q *query, chosen []plan.QueryPlan) {
-	if q.Bound.WithCopies == nil {
-		return
-	}
-	copies := slices.ContainsFunc(q.Bound.Views, func(view string) bool { return s.withCopies[view] })
-	stored := slices.IndexFunc(chosen, q.history.Matches)
-	if stored >= 0 {
-		copies = !algebra.HasLayers(chosen[stored].Plan)
-	}
-	if !copies || q.Bound.WithCopies() == nil {
-		return
-	}
-	if stored >= 0 {
-		// A plan also has no layers if the planner has removed all references to them. Copies could change its digest.
-		if _, matches := s.earlierForms(q.Bound.WithCopies())(chosen[stored]); !matches {
-			return
-		}
-	}
-	q.Bound = q.Bound.WithCopies()
-	q.history = s.historyOf(q)
-	s.withCopies[q.Name] = true
 }

@@ -24,13 +24,13 @@ func largeView(name, query string) string {
 // plansWithCopies returns the choices of a store from before there were layers.
 func plansWithCopies(t *testing.T, views string) (c plan.Choices) {
 	t.Helper()
-	s := &script{ages: map[string]algebra.Age{}}
+	s := new(script)
 	for _, v := range sqlfile.Read("p.sql", sqlTables+views, nil, nil).Views {
 		bound := v.Bound
 		if bound.WithCopies != nil {
 			bound = bound.WithCopies()
 		}
-		root, err := s.planTree(bound.Root, bound.IDs, 0, nil)
+		root, err := s.planTree(bound.Root, bound.IDs, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -39,7 +39,11 @@ func plansWithCopies(t *testing.T, views string) (c plan.Choices) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.QueryPlans = append(c.QueryPlans, plan.QueryPlan{Name: v.Name, Query: lower.Fingerprint(bound.Root), Plan: encoded})
+		stored := plan.QueryPlan{Name: v.Name, Query: lower.Fingerprint(bound.Root), Plan: encoded}
+		if current := lower.Fingerprint(v.Bound.Root); current != stored.Query {
+			stored.Current = current // as package upgrade does
+		}
+		c.QueryPlans = append(c.QueryPlans, stored)
 	}
 	return c
 }
@@ -119,7 +123,7 @@ func TestStoredCopiesAreKept(t *testing.T) {
 	views += "CREATE MATERIALIZED VIEW x AS SELECT * FROM w;"
 	is := compileOn(t, views, stored)
 	others := slices.DeleteFunc(stateNames(is), func(name string) bool { return is.Definition.Roles.Owner(name) == "x" })
-	if !slices.Equal(others, stateNames(was)) || len(is.Definition.Layers) > 0 {
+	if !slices.Equal(others, stateNames(was)) {
 		t.Errorf("with a new reader, the states are %q; want %q", others, stateNames(was))
 	}
 	if again := compileOn(t, views, choicesOf(is)); again.Text != is.Text {

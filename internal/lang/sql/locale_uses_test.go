@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/internal/compile/lower"
-	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
 )
 
@@ -54,8 +53,7 @@ func TestWhichQueriesDependOnTheLocale(t *testing.T) {
 	}
 }
 
-// Earlier releases gave ICU's collations the case rules of the C library. Their stores know a query by that digest.
-func TestTheCaseRulesOfICUAreACorrection(t *testing.T) {
+func TestTheCaseRulesOfICUChangeTheDigest(t *testing.T) {
 	for _, expression := range []string{
 		"lower(s)", "initcap(s)", "upper('ß')", "loud", "s ILIKE 'a%'", "s ILIKE ANY (ARRAY[s])",
 		"s::citext = 'a'", "s::citext IN ('a', 'b')", "nullif(s::citext, 'a')", "count(DISTINCT s::citext)", "DISTINCT s::citext",
@@ -64,12 +62,8 @@ func TestTheCaseRulesOfICUAreACorrection(t *testing.T) {
 		text := "SET lc_ctype = 'C.UTF-8';" + localeTable + "CREATE MATERIALIZED VIEW v AS SELECT " + expression + " FROM t;"
 		stored := lower.Fingerprint(readValid(t, text).Views[0].Bound.Root)
 		bound := readValid(t, text+"SET lc_collate = 'de-x-icu'").Views[0].Bound
-		earlier := bound.Uncorrected()
-		if len(earlier) != 1 || !slices.Equal(earlier[0].Lacks, []string{sqlexpr.ICUCase}) {
-			t.Fatalf("%s does not have exactly this correction", expression)
-		}
-		if lower.Fingerprint(earlier[0].Root) != stored || lower.Fingerprint(bound.Root) == stored {
-			t.Errorf("%s must have the stored digest only without the correction", expression)
+		if lower.Fingerprint(bound.Root) == stored {
+			t.Errorf("%s has the digest that it has under the case rules of the C library", expression)
 		}
 		ofLibc := strings.Replace(text, "C.UTF-8", "en_US.UTF-8", 1) + "SET lc_collate = 'de-x-icu'"
 		if lower.Fingerprint(readValid(t, ofLibc).Views[0].Bound.Root) != stored {

@@ -1,19 +1,17 @@
 package sql
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 
-	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/lower"
 	"github.com/tridentd/tridentd/internal/compile/planner"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
-	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -25,10 +23,7 @@ import (
 // computeOnRead adds the parts of a view that the planner has refused for the given cause.
 func (s *script) computeOnRead(view *query, cause error, chosen []plan.QueryPlan) {
 	reason := s.reasonFor(cause)
-	for _, m := range view.Bound.Tolerated { // no store has this view
-		s.Add(s.pos(m.Offset), m.Hint, "%s", m.Msg)
-	}
-	bound := s.bindingToSplit(view, view, chosen)
+	bound := view.Bound
 	p := s.newParts(view, bound)
 	p.copied = s.columnsToCopy(view, bound)
 	rest, err := s.split(p, chosen)
@@ -61,30 +56,7 @@ func describeOnRead(rest *sqlquery.OnRead, reason string) string {
 	if len(rest.Reads) == 0 {
 		return "computed on read, because " + reason
 	}
-	return "computed on read from " + humanize.And(rest.Reads) + ", because " + reason
-}
-
-// bindingToSplit returns the binding for split. q is the view or its sorted copy. Parts have no earlier forms, so they must
-// keep the digests that stores have.
-func (s *script) bindingToSplit(view, q *query, chosen []plan.QueryPlan) *sqlquery.Query {
-	bound := s.bindingToPlan(q)
-	for earlier := range bound.Bindings {
-		earlier = cmp.Or(earlier.PartlyGuarded, earlier)
-		if sqlexpr.ChangeOnlyCosts(earlier.Lacks) && s.hasStoredParts(view, earlier, chosen) {
-			return earlier
-		}
-	}
-	return cmp.Or(bound.PartlyGuarded, bound)
-}
-
-// hasStoredParts reports whether all parts of a binding have stored plans.
-func (s *script) hasStoredParts(view *query, bound *sqlquery.Query, chosen []plan.QueryPlan) bool {
-	p := s.newParts(view, bound)
-	if _, err := bound.Split(p); err != nil {
-		return false
-	}
-	isNew := func(part *query) bool { return !slices.ContainsFunc(chosen, s.historyOf(part).Matches) }
-	return len(p.all) > 0 && !slices.ContainsFunc(p.all, isNew)
+	return "computed on read from " + phrase.And(rest.Reads) + ", because " + reason
 }
 
 // split adds the parts of a binding of a view or of its sorted copy, and returns what readers compute from them.

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
@@ -185,7 +185,7 @@ func (s *script) roleOf(op rel.Operator) string {
 	switch op := op.(type) {
 	case *rel.Join:
 		if tables := slices.Compact(slices.Sorted(slices.Values(s.binder.Builder.Of(op).Sources))); len(tables) > 1 {
-			return "join of " + humanize.And(tables)
+			return "join of " + phrase.And(tables)
 		}
 		return "join"
 	case *rel.JoinIndex:

@@ -15,8 +15,8 @@ import (
 // arrives at. A copy of a view is therefore up to date if it agrees with a new plan of the reader, or with the view's
 // own plan.
 
-// outlivedPlan returns nil if a query can keep its stored plan. fresh has the plans that it could get from this build.
-func (s *script) outlivedPlan(q *query, stored *algebra.Node, fresh []*algebra.Node) *plan.OutlivedPlan {
+// outlivedPlan returns nil if a query can keep its stored plan. fresh is the plan that it would get now.
+func (s *script) outlivedPlan(q *query, stored, fresh *algebra.Node) *plan.OutlivedPlan {
 	views := algebra.MaterializedViews(stored)
 	if len(views)+len(q.Bound.Views) == 0 {
 		return nil
@@ -24,26 +24,17 @@ func (s *script) outlivedPlan(q *query, stored *algebra.Node, fresh []*algebra.N
 	work := s.surveyor.Query(stored)
 	obsolete := s.obsoleteWork(q, views, fresh)
 	undeclared := obsolete.Only(func(item lower.Item) bool { return item.Table != "" })
-	for _, root := range fresh {
-		undeclared = undeclared.Without(s.surveyor.Tables(root))
-	}
-	o := &plan.OutlivedPlan{
-		Name: q.Name, Views: q.Bound.Views, StoredViews: viewNames(stored),
-		OfStream:     work.Has(isOfStream),
-		HasOperators: work.Has(hasState),
-		CanFail:      obsolete.Has(canFail) || len(undeclared) > 0,
-		CannotRun:    undeclared.Has(s.isGone),
-	}
+	undeclared = undeclared.Without(s.surveyor.Tables(fresh))
+	failsNeedlessly := obsolete.Has(canFail) || len(undeclared) > 0
 	differs, matters := len(obsolete) > 0, canFail
-	if o.OfStream { // a new plan needs the input again, which may be gone
-		differs = o.CanFail || obsolete.Has(s.isReplicated)
+	if work.Has(isOfStream) { // a new plan needs the input again, which may be gone
+		differs = failsNeedlessly || obsolete.Has(s.isReplicated)
 		matters = func(item lower.Item) bool { return item.CanFail && item.OfStream } // the edited view needs it anyway
 	}
-	isComplete := func(root *algebra.Node) bool { return !s.lacksWork(work, root, matters) }
-	if !differs && slices.ContainsFunc(fresh, isComplete) {
+	if !differs && !s.lacksWork(work, fresh, matters) {
 		return nil
 	}
-	return o
+	return &plan.OutlivedPlan{Name: q.Name, HasOperators: work.Has(hasState), CanFail: failsNeedlessly}
 }
 
 // outlives returns plan.QueryHistory.Outlives.
@@ -53,25 +44,8 @@ func (s *script) outlives(q *query) func(plan.QueryPlan, []plan.QueryPlan) bool 
 		defer s.rebinding.Unlock()
 		decoder := &script{functions: s.functions, layers: newLayers(layers)}
 		root, err := decoder.decodePlan(stored.Plan, nil)
-		return err != nil || s.outlivedPlan(q, root, []*algebra.Node{q.root}) != nil
+		return err != nil || s.outlivedPlan(q, root, q.root) != nil
 	}
-}
-
-// viewNames lists the materialized views in a plan, at any depth.
-func viewNames(root *algebra.Node) (names []string) {
-	trees := slices.Clone(root.In)
-	for _, l := range layersBelow([]*algebra.Node{root}) {
-		trees = append(trees, l.Root)
-	}
-	for _, tree := range trees {
-		tree.Contains(func(n *algebra.Node) bool {
-			if n.IsMaterialized() {
-				names = append(names, n.Name)
-			}
-			return false
-		})
-	}
-	return names
 }
 
 func canFail(item lower.Item) bool    { return item.CanFail }
@@ -89,14 +63,12 @@ func (s *script) isEncodedAs(root *algebra.Node, q *query) bool {
 }
 
 // obsoleteWork returns what the views in the stored plan of a query compute, and those in the file do not.
-func (s *script) obsoleteWork(q *query, stored, fresh []*algebra.Node) lower.Work {
+func (s *script) obsoleteWork(q *query, stored []*algebra.Node, fresh *algebra.Node) lower.Work {
 	obsolete := lower.Work{}
 	for _, view := range stored {
 		maps.Copy(obsolete, s.surveyor.ForReaders(view))
 	}
-	for _, root := range fresh {
-		obsolete = obsolete.Without(s.surveyor.Query(root))
-	}
+	obsolete = obsolete.Without(s.surveyor.Query(fresh))
 	for _, view := range q.Bound.Views {
 		if own := s.currentPlan(view); own != nil && len(obsolete) > 0 {
 			obsolete = obsolete.Without(s.surveyor.ForReaders(own))
@@ -114,25 +86,14 @@ func (s *script) lacksWork(stored lower.Work, fresh *algebra.Node, matters func(
 	})
 }
 
-// currentPlan returns the plan of a view that has been added. It returns nil if the view has no plan, or keeps an
-// outlived plan.
+// currentPlan returns the plan of a view that has been added. It returns nil if the view has no plan.
 func (s *script) currentPlan(view string) *algebra.Node {
 	for _, q := range s.queries {
-		if q.Name == view && plan.KeepingOf(q.chosen) == "" {
+		if q.Name == view {
 			return q.root
 		}
 	}
 	return nil
-}
-
-// isGone reports whether an item is a column that its table no longer has, or decodes as another type.
-func (s *script) isGone(item lower.Item) bool {
-	for _, c := range s.table(item.Table).Columns {
-		if c.Name == item.Column {
-			return c.Type.Decoded() != item.Decoded
-		}
-	}
-	return true
 }
 
 // isReplicated reports whether an item is the column of a database's table. Its source delivers and checks only the

@@ -27,20 +27,20 @@ func TestOutlivedPlans(t *testing.T) {
 			CREATE TABLE e (k int, v int, w int) WITH (connector = 'file', paths = 'e', format = 'json');`
 	)
 	for name, c := range map[string]struct{ low, top, from, to, want string }{
-		"a corrected expression":      {ofTable, sum, "/ v", "/ nullif(v, 0)", "can fail"},
-		"a wider type":                {ofTable, sum, "w int", "w bigint", "can fail"},
-		"another representation":      {ofTable, sum, "w int", "w numeric(9,2)", "cannot run"},
-		"a column of a join":          {join, sum, "v int", "v text", "cannot run"},
-		"the other side of a join":    {join, sum, "l.v", "r.v", "differs"},
-		"a column of a union":         {"SELECT k AS n, 1 / v FROM a UNION ALL SELECT k, v FROM a", sum, "1 / v", "v", "can fail"},
-		"another aggregate":           {ofTable, sum, "min(w)", "max(w)", "differs"},
+		"a corrected expression":      {ofTable, sum, "/ v", "/ nullif(v, 0)", "outlived"},
+		"a wider type":                {ofTable, sum, "w int", "w bigint", "outlived"},
+		"another representation":      {ofTable, sum, "w int", "w numeric(9,2)", "outlived"},
+		"a column of a join":          {join, sum, "v int", "v text", "outlived"},
+		"the other side of a join":    {join, sum, "l.v", "r.v", "outlived"},
+		"a column of a union":         {"SELECT k AS n, 1 / v FROM a UNION ALL SELECT k, v FROM a", sum, "1 / v", "v", "outlived"},
+		"another aggregate":           {ofTable, sum, "min(w)", "max(w)", "outlived"},
 		"an added aggregate":          {ofTable, sum, "AS least", "AS least, max(w)", "kept"},
-		"an added one that can fail":  {ofTable, sum, "AS least", "AS least, max(1 / w)", "differs"},
+		"an added one that can fail":  {ofTable, sum, "AS least", "AS least, max(1 / w)", "outlived"},
 		"a step after the operators":  {ofTable, sum, "min(w)", "1 / min(w)", "kept"},
-		"a view that becomes plain":   {ofTable, sum, "MATERIALIZED VIEW low", "VIEW low", "can fail"},
-		"a correction over a stream":  {ofStream, sum, "/ v", "/ nullif(v, 0)", "can fail"},
+		"a view that becomes plain":   {ofTable, sum, "MATERIALIZED VIEW low", "VIEW low", "outlived"},
+		"a correction over a stream":  {ofStream, sum, "/ v", "/ nullif(v, 0)", "outlived"},
 		"a harmless edit of a stream": {ofStream, sum, "min(w)", "max(v)", "kept"},
-		"an addition over a stream":   {ofStream, sum, "AS least", "AS least, max(1 / w)", "differs"},
+		"an addition over a stream":   {ofStream, sum, "AS least", "AS least, max(1 / w)", "outlived"},
 		"an addition next to one":     {ofTable, joined, "AS least", "AS least, max(1 / w)", "kept"},
 	} {
 		for form, low := range map[string]string{
@@ -55,14 +55,9 @@ func TestOutlivedPlans(t *testing.T) {
 					t.Fatalf("the view is not a %s", form)
 				}
 				is := compileOn(t, edited, choicesOf(was)).Definition
-				got, wantPlan := "differs", compileSQL(t, edited)
-				switch {
-				case len(is.Outlived) == 0:
+				got, wantPlan := "outlived", compileSQL(t, edited)
+				if len(is.Outlived) == 0 {
 					got, wantPlan = "kept", was
-				case is.Outlived[0].CannotRun:
-					got = "cannot run"
-				case is.Outlived[0].CanFail:
-					got = "can fail"
 				}
 				if got != c.want {
 					t.Errorf("the stored plan is classed as %q, want %q", got, c.want)

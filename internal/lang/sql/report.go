@@ -102,7 +102,6 @@ func (s *script) reportQueries() {
 		}
 		s.binder.Report.Streams = append(s.binder.Report.Streams, plan.Remark{What: q.Name, Says: kind})
 		s.warnOfLostZeros(q)
-		s.warnOfTolerated(q)
 		s.warnOfMergedKeys(q)
 		s.warnOfHexadecimal(q)
 		if clockReads.Finds(q.root) {

@@ -66,16 +66,13 @@ type script struct {
 	formerKeys plan.SinkKeys // see pipeline.Choices.SinkKeys
 
 	layers layers
-	// These say how the views that have been planned so far differ from those of a new store, by name. A reader must plan
-	// them in the same way. Otherwise it would compute them a second time, from input that may be gone.
-	ages       map[string]algebra.Age
-	hints      map[string]algebra.Hints
-	lacking    map[string][]string // the corrections that each view lacks
-	withCopies map[string]bool     // see keepCopies
+	// A reader must arrive at the operators of the views that have been planned so far. Otherwise it would compute them
+	// a second time, from input that may be gone. Both maps are by the name of the view.
+	hints       map[string]algebra.Hints
+	storedViews map[string]*algebra.Layer // see algebra.Columns.Stored
 
 	surveyor lower.Surveyor
 	outlived []plan.OutlivedPlan // see plan.Definition.Outlived
-	stopped  []*query            // those with plan.KeptStopped, which are not among queries
 
 	tombstoneKeys map[string]string // the tombstoneKeysOption of each table that it applies to
 	maxStaleness  time.Duration
@@ -106,9 +103,6 @@ type script struct {
 
 func (i Importer) read(f *pipeline.File) (*decl.Declaration, pipeline.Computation, error) {
 	s := readStatements(f.Reporter, f.Parser.Functions, f.Kept)
-	for _, q := range s.queries {
-		q.outdated = f.Kept.KeepsSink(q.Name)
-	}
 	settings := s.settings(f.Env)
 	if !s.Failed() && s.leaveOutUnused(settings) {
 		settings = s.settings(f.Env)
@@ -150,8 +144,7 @@ type query struct {
 
 	notFinal *planner.NotFinalError // why a sink that can only append does not imply emit = 'final'
 
-	outdated bool // it is a sink that does without its corrections
-	widerKey bool // the correction sinkport.SinkKeys changes its key
+	minimalKey []string // see sinkport.Form
 
 	// These are set if planWithKey has added a key, or checks one.
 	sinkKey *algebra.SinkKey
@@ -183,11 +176,9 @@ func readStatements(r *diag.Reporter, functions *scalar.Functions, kept pipeline
 		r.Add(s.pos(e.Offset), e.Hint, "%s", e.Msg)
 	}
 	s.layers = newLayers(kept.QueryPlans)
-	s.ages = map[string]algebra.Age{}
+	s.storedViews = map[string]*algebra.Layer{}
 	s.hints = map[string]algebra.Hints{}
 	s.declaredHints = s.content.Declarations.Hints()
-	s.lacking = map[string][]string{}
-	s.withCopies = map[string]bool{}
 	s.parts = map[string][]string{}
 	s.onRead = map[string]string{}
 	s.content.Declarations.OnRead = map[string]*sqlquery.OnRead{}
@@ -197,15 +188,10 @@ func readStatements(r *diag.Reporter, functions *scalar.Functions, kept pipeline
 	}
 	slices.SortFunc(s.queries, func(a, b *query) int { return strings.Compare(a.Name, b.Name) })
 	for _, q := range s.queries {
-		if q.Bound != nil { // these maps have an entry for each earlier view, and planTree sets them again
-			q.Bound.IDs.Frozen = nil
+		if q.Bound != nil { // this map has an entry for each earlier view, and planTree sets it again
 			q.Bound.IDs.Hints = nil
 		}
-		if q.isStopped() {
-			s.stopped = append(s.stopped, q)
-		}
 	}
-	s.queries = slices.DeleteFunc(s.queries, (*query).isStopped)
 	return s
 }
 
@@ -233,18 +219,12 @@ func (s *script) add(q *query, chosen []plan.QueryPlan) {
 	case !q.sink:
 		s.keepOrder(q, chosen)
 	}
-	if q.chosen.Query != q.history.Query {
-		s.lacking[q.Name], _ = s.earlierForms(q.Bound)(q.chosen)
-	}
 	s.queries = append(s.queries, q)
 }
 
 // plan gives a query its stored plan, or else a new one. It returns the error of the planner.
 func (s *script) plan(q *query, chosen []plan.QueryPlan) error {
-	written := q.Bound
 	q.history = s.historyOf(q)
-	s.keepCopies(q, chosen)
-	q.chosen = plan.QueryPlan{Name: q.Name, Query: q.history.Query}
 	if i := slices.IndexFunc(chosen, q.history.Matches); i >= 0 {
 		q.chosen = chosen[i]
 		outlived := s.loadPlan(q)
@@ -252,17 +232,11 @@ func (s *script) plan(q *query, chosen []plan.QueryPlan) error {
 			return nil
 		}
 		s.outlived = append(s.outlived, *outlived)
-		q.Bound = written
-		q.retraced = nil
-		delete(s.withCopies, q.Name)
-		return s.plan(q, nil)
 	}
-	bound := s.bindingToPlan(q)
-	if bound != q.Bound {
-		q.chosen.Query = lower.Fingerprint(bound.Root)
-	}
+	q.chosen = plan.QueryPlan{Name: q.Name, Query: q.history.Query}
+	bound := q.Bound
 	s.hints[q.Name] = s.hintsFor(bound.Root)
-	root, err := s.planTree(bound.Root, bound.IDs, 0, s.hints[q.Name])
+	root, err := s.planTree(bound.Root, bound.IDs, s.hints[q.Name])
 	if err != nil {
 		return err
 	}
@@ -289,15 +263,11 @@ var anyJoin = &algebra.Search{Matches: func(n *algebra.Node) bool { return n.Op 
 
 // loadPlan gives a query the stored plan that has been chosen for it, unless that is outlived.
 func (s *script) loadPlan(q *query) *plan.OutlivedPlan {
-	if q.isStopped() {
-		return nil
-	}
 	s.hints[q.Name] = algebra.StoredHints(q.chosen.Plan)
-	var fresh []*algebra.Node
-	oldest := algebra.OldestAge
-	if algebra.HasLayers(q.chosen.Plan) {
-		oldest = oldestWithLayers
-		fresh = slices.Collect(s.plansAt(q, 0))
+	delete(s.storedViews, q.Name)
+	var fresh []*algebra.Node // empty if the planner now refuses the query
+	if root, err := s.planTree(q.Bound.Root, q.Bound.IDs.Fork(), s.hints[q.Name]); err == nil {
+		fresh = append(fresh, root)
 	}
 	root, err := s.decodePlan(q.chosen.Plan, fresh)
 	if err != nil {
@@ -305,38 +275,40 @@ func (s *script) loadPlan(q *query) *plan.OutlivedPlan {
 			"this build cannot run the stored plan of %s: %v", q.Name, err)
 		return nil
 	}
-	age, fresh := s.retracePlan(q, root, oldest)
-	if plan.KeepingOf(q.chosen) == "" && len(fresh) > 0 && !s.isEncodedAs(fresh[0], q) {
-		if outlived := s.outlivedPlan(q, root, fresh); outlived != nil {
+	if len(fresh) > 0 && !s.isEncodedAs(fresh[0], q) {
+		if outlived := s.outlivedPlan(q, root, fresh[0]); outlived != nil {
 			return outlived
 		}
 	}
-	if age > 0 {
-		s.ages[q.Name] = age
-	}
 	spellings := lower.Spellings{}
-	for _, tree := range fresh {
-		spellings.Add(tree)
+	if !algebra.HasLayers(q.chosen.Plan) { // it may have copies of the views that are layers now
+		spellings = spellingsOf(fresh)
+	} else if len(fresh) > 0 {
+		spellings.Add(fresh[0])
 	}
 	q.root = spellings.Restore(root)
+	if len(fresh) > 0 && lower.Fingerprint(fresh[0]) == lower.Fingerprint(root) {
+		q.retraced = fresh[0]
+	} else if !q.sink {
+		s.offerToReaders(q)
+	}
 	return nil
 }
 
-// planTree plans a bound query or layer with the rules of an age, whether or not it has a stored plan.
-func (s *script) planTree(bound *algebra.Node, ids *algebra.Columns, age algebra.Age, hints algebra.Hints) (*algebra.Node, error) {
-	ids.Frozen = maps.Clone(s.ages)
-	ids.Frozen[bound.Name] = age
+// planTree plans a bound query or layer, whether or not it has a stored plan.
+func (s *script) planTree(bound *algebra.Node, ids *algebra.Columns, hints algebra.Hints) (*algebra.Node, error) {
+	ids.Stored = s.storedViews
 	ids.Hints = map[string]algebra.Hints{}
 	maps.Copy(ids.Hints, s.hints)
 	ids.Hints[bound.Name] = hints
-	ids.PlanLayer = func(l *algebra.Layer) (*algebra.Layer, error) { return s.planLayer(l, age, hints) }
+	ids.PlanLayer = func(l *algebra.Layer) (*algebra.Layer, error) { return s.planLayer(l, hints) }
 	root, err := planner.Plan(bound, ids)
 	if err != nil {
 		return nil, err
 	}
 	root = planner.CompleteKeys(root, ids)
-	root = planner.KeepErrorCodes(root, ids)
-	return planner.AllowTimeMargins(root, ids), nil
+	root = planner.KeepErrorCodes(root)
+	return planner.MarkTimeCalls(root), nil
 }
 
 // reportUnplanned reports an error of the planner.
@@ -371,16 +343,6 @@ func (q *query) label() string {
 	}
 	return "view " + q.Name
 }
-
-// stepLabel names the query in the errors of its expressions.
-func (q *query) stepLabel() string {
-	if plan.KeepingOf(q.chosen) == plan.KeptRunning {
-		return q.label() + " (whose stored plan is out of date until you rebuild it)"
-	}
-	return q.label()
-}
-
-func (q *query) isStopped() bool { return plan.KeepingOf(q.chosen) == plan.KeptStopped }
 
 func (q *query) columnNames() (all []string) {
 	for _, c := range q.Bound.Columns {

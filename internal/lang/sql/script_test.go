@@ -174,8 +174,7 @@ func TestANewViewSharesTheJoinsOfAnEarlierPlan(t *testing.T) {
 		views := tables + "CREATE MATERIALIZED VIEW old AS " + query + ";" + newView
 		before, after := compileSQL(t, views), compileSQL(t, views+reader)
 		q := sqlfile.Read("p.sql", sqlTables+views, nil, nil).Views[0].Bound
-		q.IDs.Frozen = map[string]algebra.Age{"old": algebra.BeforeCompleteKeys}
-		root, err := planner.Plan(q.Root, q.IDs)
+		root, err := planWithout("order_joins", func() (*algebra.Node, error) { return planner.Plan(q.Root, q.IDs) })
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -260,10 +260,8 @@ func (q *query) upsertKey(root *algebra.Node, columns []sqlquery.Column, written
 	case root.Unique() && len(derived) == 0:
 		return refuse("add 1 AS id to the query, and the option key = 'id'", "sink %s has a single row, and needs a key", q.Name)
 	case derivedOK:
-		minimal, _ := lower.KeyAmong(root, notNull)
-		q.widerKey = !slices.Equal(minimal, derived) && !root.Unique() // earlier releases refused a single row
-		if q.widerKey && q.outdated {
-			return named(minimal), nil
+		if minimal, _ := lower.KeyAmong(root, notNull); !slices.Equal(minimal, derived) && !root.Unique() {
+			q.minimalKey = named(minimal)
 		}
 		return named(derived), nil
 	}
@@ -276,7 +274,7 @@ func (s *script) declareForms(d *decl.Declaration) {
 	for _, target := range d.Sinks {
 		q := s.queries[slices.IndexFunc(s.queries, func(q *query) bool { return q.Name == target.Name })]
 		target.Locale = s.content.Locale
-		target.WiderKey, target.Outdated = q.widerKey, q.outdated
+		target.MinimalKey = q.minimalKey
 	}
 }
 

@@ -21,53 +21,45 @@ func (s *script) planWithKey(q *query, chosen []plan.QueryPlan) error {
 	if !q.canCheckKey() {
 		return s.plan(q, chosen)
 	}
-	matchWithKey := s.storedKeyMatcher(q)
+	withStoredKey := s.withStoredKey(q)
 	i := slices.IndexFunc(chosen, func(stored plan.QueryPlan) bool {
-		_, ok := matchWithKey(stored)
-		return ok
+		h, ok := withStoredKey(stored)
+		return ok && h.Matches(stored)
 	})
 	if i >= 0 {
 		return s.planWithGivenKey(q, algebra.StoredSinkKey(chosen[i].Plan), chosen)
 	}
-	if err := s.planWithDerivedKey(q, chosen); err != nil || q.root == nil {
-		return err
-	}
-	earlier := q.history.Earlier
-	q.history.Earlier = func(stored plan.QueryPlan) ([]string, bool) {
-		if lacking, ok := earlier(stored); ok {
-			return lacking, true
-		}
-		return matchWithKey(stored)
-	}
-	return nil
+	err := s.planWithDerivedKey(q, chosen)
+	q.history.WithStoredKey = withStoredKey
+	return err
 }
 
-// storedKeyMatcher returns a plan.QueryHistory.Match that first gives a sink's query the key of the stored plan.
-func (s *script) storedKeyMatcher(q *query) func(plan.QueryPlan) (lacking []string, ok bool) {
+// withStoredKey returns plan.QueryHistory.WithStoredKey.
+func (s *script) withStoredKey(q *query) func(plan.QueryPlan) (plan.QueryHistory, bool) {
 	names := q.columnNames()
 	_, written, _ := q.keyOptions()
-	return func(stored plan.QueryPlan) ([]string, bool) {
+	return func(stored plan.QueryPlan) (plan.QueryHistory, bool) {
 		if stored.Name != q.Name {
-			return nil, false
+			return plan.QueryHistory{}, false
 		}
 		key := algebra.StoredSinkKey(stored.Plan)
 		if key == nil || !keyFits(key, names, written) {
-			return nil, false
+			return plan.QueryHistory{}, false
 		}
-		return s.historyWithKey(q, key).Match(stored)
+		return s.historyWithKey(q, key)
 	}
 }
 
-// historyWithKey returns the history that a sink would have with a key. If it cannot have that key, nothing matches.
-func (s *script) historyWithKey(q *query, key *algebra.SinkKey) plan.QueryHistory {
+// historyWithKey returns the history that a sink would have with a key. ok is false if it cannot have that key.
+func (s *script) historyWithKey(q *query, key *algebra.SinkKey) (_ plan.QueryHistory, ok bool) {
 	s.rebinding.Lock()
 	defer s.rebinding.Unlock()
 	keyed := *q.Query
 	keyed.Bound, _ = q.BindWithKey(key)
 	if keyed.Bound == nil {
-		return plan.QueryHistory{}
+		return plan.QueryHistory{}, false
 	}
-	return s.historyOf(&query{Query: &keyed, sink: true})
+	return s.historyOf(&query{Query: &keyed, sink: true}), true
 }
 
 // keyFits reports whether a stored key agrees with the names of a sink's columns, and with the key that the user has
@@ -97,8 +89,6 @@ func (s *script) planWithDerivedKey(q *query, chosen []plan.QueryPlan) error {
 		return nil
 	}
 	s.outlived = s.outlived[:outlived]
-	delete(s.withCopies, q.Name)
-	delete(s.ages, q.Name)
 	return s.planWithGivenKey(q, key, chosen)
 }
 

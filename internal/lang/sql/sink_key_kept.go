@@ -28,7 +28,7 @@ func (s *script) keyToKeep(q *query) []string {
 	if q.checkNullsOfKey(connector, former.Columns, q.Bound.Columns) != nil {
 		return nil
 	}
-	root, err := s.planTree(q.Bound.Root, q.Bound.IDs.Fork(), 0, s.hintsFor(q.Bound.Root))
+	root, err := s.planTree(q.Bound.Root, q.Bound.IDs.Fork(), s.hintsFor(q.Bound.Root))
 	if err != nil || root.AppendOnly() {
 		return nil
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/tridentd/tridentd/internal/lang/pipeline"
 	"github.com/tridentd/tridentd/internal/lang/sql"
-	"github.com/tridentd/tridentd/internal/plan"
 )
 
 func TestAFilterLeavesTheKeyOfASinkWhole(t *testing.T) {
@@ -17,21 +16,21 @@ CREATE TABLE sales (id int PRIMARY KEY, shop text NOT NULL, item text NOT NULL, 
 CREATE TABLE stock (shop text, item text, n int NOT NULL, PRIMARY KEY (shop, item))
   WITH (connector = 'file', paths = 'b', format = 'json');
 CREATE TABLE result WITH (connector = 'sqlite', path = 'out.db', table = 't') AS SELECT `
-	for _, c := range []struct{ query, key, outdated string }{
-		{"shop, item, count(*) FROM sales WHERE shop = 'a' GROUP BY 1, 2", "shop item", "item"},
-		{"shop, item, count(*) FROM sales GROUP BY 1, 2 HAVING item = 'a'", "shop item", "shop"},
-		{"shop, item, count(*) FROM sales WHERE shop = item GROUP BY 1, 2", "shop item", "shop"},
-		{"city, item, count(*) FROM sales WHERE city = 'a' GROUP BY 1, 2", "city item", "item"},
-		{"'a' AS kind, item, count(*) FROM sales GROUP BY 1, 2", "kind item", "item"},
-		{"shop, item, count(*) FROM sales WHERE shop = 'a' AND city = 'b' GROUP BY city, 1, 2", "shop item", "item"},
-		{"count(*), shop FROM sales WHERE shop = 'a' GROUP BY shop", "shop", "shop"},
-		{"DISTINCT shop, item FROM sales WHERE shop = 'a'", "shop item", "item"},
-		{"DISTINCT ON (shop, item) shop, item FROM sales WHERE shop = 'a' ORDER BY 1, 2, id", "shop item", "item"},
-		{"* FROM stock WHERE shop = 'a'", "shop item", "item"},
-		{"id, k.shop, n FROM sales s JOIN stock k ON k.item = s.item AND k.shop = 'a'", "id shop", "id"},
-		{"id, k.shop, n FROM sales s, stock k WHERE k.item = s.item AND k.shop = s.shop", "id", "id"},
-		{"shop, id FROM sales WHERE shop = 'a'", "id", "id"},
-		{"item, n FROM stock WHERE shop = 'a'", "item", "item"},
+	for _, c := range []struct{ query, key string }{
+		{"shop, item, count(*) FROM sales WHERE shop = 'a' GROUP BY 1, 2", "shop item"},
+		{"shop, item, count(*) FROM sales GROUP BY 1, 2 HAVING item = 'a'", "shop item"},
+		{"shop, item, count(*) FROM sales WHERE shop = item GROUP BY 1, 2", "shop item"},
+		{"city, item, count(*) FROM sales WHERE city = 'a' GROUP BY 1, 2", "city item"},
+		{"'a' AS kind, item, count(*) FROM sales GROUP BY 1, 2", "kind item"},
+		{"shop, item, count(*) FROM sales WHERE shop = 'a' AND city = 'b' GROUP BY city, 1, 2", "shop item"},
+		{"count(*), shop FROM sales WHERE shop = 'a' GROUP BY shop", "shop"},
+		{"DISTINCT shop, item FROM sales WHERE shop = 'a'", "shop item"},
+		{"DISTINCT ON (shop, item) shop, item FROM sales WHERE shop = 'a' ORDER BY 1, 2, id", "shop item"},
+		{"* FROM stock WHERE shop = 'a'", "shop item"},
+		{"id, k.shop, n FROM sales s JOIN stock k ON k.item = s.item AND k.shop = 'a'", "id shop"},
+		{"id, k.shop, n FROM sales s, stock k WHERE k.item = s.item AND k.shop = s.shop", "id"},
+		{"shop, id FROM sales WHERE shop = 'a'", "id"},
+		{"item, n FROM stock WHERE shop = 'a'", "item"},
 	} {
 		p, err := sql.Parse("p.sql", []byte(head+c.query), pipeline.Options{Dir: t.TempDir()})
 		if err != nil {
@@ -41,14 +40,8 @@ CREATE TABLE result WITH (connector = 'sqlite', path = 'out.db', table = 't') AS
 		if err != nil {
 			t.Fatal(err)
 		}
-		old, err := current.Compile(plan.Choices{Outdated: []string{plan.OutdatedSink("result")}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		keyOf := func(p *plan.Plan) string { return strings.Join(p.Definition.SinkForms["result"].Key, " ") }
-		corrected := len(current.SinkCorrections()) > 0
-		if keyOf(current) != c.key || keyOf(old) != c.outdated || corrected != (c.key != c.outdated) {
-			t.Errorf("%s: the key is %q, and was %q; corrected: %t", c.query, keyOf(current), keyOf(old), corrected)
+		if key := strings.Join(current.Definition.SinkForms["result"].Key, " "); key != c.key {
+			t.Errorf("%s: the key is %q, want %q", c.query, key, c.key)
 		}
 	}
 }

@@ -29,9 +29,6 @@ func (s *script) maintainedTrees() (roots []*algebra.Node) {
 	for _, q := range s.queries {
 		roots = append(roots, q.Bound.Root, q.root)
 	}
-	for _, q := range s.stopped {
-		roots = append(roots, q.Bound.Root)
-	}
 	for _, v := range s.content.Views {
 		if s.onRead[v.Name] != "" {
 			roots = append(roots, v.Bound.Root)

@@ -4,9 +4,9 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/change/succession"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
-	"github.com/tridentd/tridentd/internal/compile/succession"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -65,12 +65,12 @@ func (s successions) editOf(was, is *plan.Definition) succession.Edit {
 	return e
 }
 
-// decodeQueries decodes the wanted queries. It leaves out an outlived plan, and one that calls a function which is gone:
-// their rows cannot be continued.
+// decodeQueries decodes the wanted queries. It leaves out a plan that calls a function which is gone, because
+// its rows cannot be continued.
 func (s successions) decodeQueries(queries, layers []plan.QueryPlan, wanted map[string]bool) (all []succession.Query) {
 	decoder := &script{functions: s.functions, layers: newLayers(layers)}
 	for _, q := range queries {
-		if !wanted[q.Name] || plan.KeepingOf(q) != "" {
+		if !wanted[q.Name] {
 			continue
 		}
 		if root, err := decoder.decodePlan(q.Plan, nil); err == nil {

@@ -47,7 +47,8 @@ func (s *script) declareTombstoneKeys(t *sqlfile.Table) {
 	s.tombstoneKeys[t.Name] = v.Text
 }
 
-// planTombstones lets tombstones delete by their keys. The option is a policy, so changing it needs no migration.
+// planTombstones lets tombstones delete by their keys. The option is a policy, so only a change to 'check' needs
+// a migration.
 func (s *script) planTombstones(pl *plan.Plan) {
 	for _, source := range pl.Sources {
 		mode := s.tombstoneKeys[source.ID]
@@ -57,13 +58,10 @@ func (s *script) planTombstones(pl *plan.Plan) {
 			part.Settings = append(part.Settings, plan.Setting{Name: plan.DeclaredKeys, Value: mode, Policy: true})
 			pl.Text += "\nsource " + source.ID + " " + tombstoneKeysOption + " " + mode + "\n"
 		}
-		switch {
-		case mode == trustKeys:
+		switch mode {
+		case trustKeys:
 			vecop.TrustRecordKeys(source)
-		case mode != checkKeys:
-		case slices.Contains(s.binder.Kept.Outdated, plan.UncheckedKeys(source.ID)):
-			vecop.DoubtRecordKeys(source)
-		default:
+		case checkKeys:
 			vecop.CheckRecordKeys(pl, source)
 			part.Settings = append(part.Settings, plan.CheckedKeys)
 		}

@@ -10,7 +10,6 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
-	"github.com/tridentd/tridentd/internal/plan/released"
 )
 
 const visitsOfSales = " FROM (SELECT *, session_start(at, '90m') OVER (PARTITION BY k) AS since FROM sales) s GROUP BY k, since"
@@ -38,8 +37,8 @@ func TestOpenWindowsChangeAsThePlainQueryDoes(t *testing.T) {
 	}
 	batches := unorderedBatches()
 	batches = batches[:len(batches)-1] // the judge has no watermark to advance
-	r := enginetest.Run(t, engine.Wrap(released.Of(compileText(t, open))), batches...)
-	judge := enginetest.Run(t, engine.Wrap(released.Of(compileText(t, plain))), batches...)
+	r := enginetest.Run(t, engine.Wrap(compileText(t, open)), batches...)
+	judge := enginetest.Run(t, engine.Wrap(compileText(t, plain)), batches...)
 	for name := range openQueries {
 		for txid := batch.Txid(1); txid <= judge.Txid(); txid++ {
 			got, want := netChanges(r, name, txid), netChanges(judge, name, txid)
@@ -78,7 +77,7 @@ func TestSessionsThatKeepValuesRejectALateRecordLikeOthers(t *testing.T) {
 	rejected := func(aggregate string) string {
 		pl := compileText(t, salesAndPayments+"CREATE TABLE out WITH (connector = 'file', dir = 'o') AS SELECT "+aggregate+visitsOfSales)
 		sale := enginetest.Input{"sales": {`{"x":7,"at":"2023-03-24T09:30:00Z"}`}}
-		r := enginetest.Run(t, engine.Wrap(released.Of(pl)), sale, enginetest.AdvanceTo(firstSale.Add(12*time.Hour)), sale)
+		r := enginetest.Run(t, engine.Wrap(pl), sale, enginetest.AdvanceTo(firstSale.Add(12*time.Hour)), sale)
 		if rows := writtenRows(r, "out"); len(rows) != 1 || len(r.Rejected()) != 1 {
 			t.Fatalf("%s: wrote %s, and rejected %v", aggregate, rows, r.Rejected())
 		}
@@ -100,7 +99,7 @@ func TestALateRecordCannotGiveAnOpenSessionTheStartOfAClosedOne(t *testing.T) {
 			pl := compileText(t, salesAndPayments+`
 				CREATE MATERIALIZED VIEW v WITH (emit = 'updates') AS SELECT k, since, `+total+` AS x`+visitsOfSales+`;
 				CREATE TABLE out WITH (connector = 'file', dir = 'o', changes.op = 'op') AS SELECT x FROM v`)
-			r := enginetest.Run(t, engine.Wrap(released.Of(pl)),
+			r := enginetest.Run(t, engine.Wrap(pl),
 				saleAt(1, "09:00"), enginetest.AdvanceTo(firstSale.Add(11*time.Hour)),
 				saleAt(2, "10:00"), // begins another session
 				saleAt(4, "09:00"),
@@ -119,7 +118,7 @@ func TestClosedSessionsHaveUniqueStarts(t *testing.T) {
 		pl := compileText(t, salesAndPayments+`
 			CREATE MATERIALIZED VIEW v`+option+` AS SELECT k, since, sum(x) AS x`+visitsOfSales+`;
 			CREATE TABLE out WITH (connector = 'file', dir = 'o') AS SELECT x FROM v`)
-		r := enginetest.Run(t, engine.Wrap(released.Of(pl)),
+		r := enginetest.Run(t, engine.Wrap(pl),
 			saleAt(1, "09:00"), enginetest.AdvanceTo(firstSale.Add(11*time.Hour)),
 			saleAt(2, "10:00"), // begins another session
 			saleAt(4, "09:00"),

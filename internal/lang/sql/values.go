@@ -5,38 +5,32 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/change/plantext"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
-	"github.com/tridentd/tridentd/internal/format/plantext"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
-	"github.com/tridentd/tridentd/internal/op/decode"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/upgrade/misread"
+	"github.com/tridentd/tridentd/internal/upgrade/misread/columns"
 )
 
-// describeValues adds how the tables are read to the definition, and declares what the correction plan.ColumnTypes can
-// affect.
+// describeValues adds how the tables are read to the plan and its definition.
 func (s *script) describeValues(pl *plan.Plan) {
 	for _, t := range s.content.Tables {
 		format := s.binder.Catalog.Sources[t.Name].Format
 		part := &pl.Definition.Sources[slices.IndexFunc(pl.Definition.Sources, func(p plan.Part) bool { return p.Name == t.Name })]
 		part.Settings = append(part.Settings, storedTypes(t)...)
-		if t.Duplicates { // no release that misread values had such tables
+		if t.Duplicates { // its rows are not stored under a primary key
 			continue
 		}
-		if slices.Contains(s.binder.Kept.Outdated, plan.OutdatedSource(t.Name)) {
-			part.Settings = append(part.Settings, plan.MisreadSetting)
-			continue
-		}
-		source := decode.SQLSource{
+		table := columns.Table{
 			Name: t.Name, Format: format, Key: t.Key,
 			Removes: slices.ContainsFunc(t.Options, func(o sqlfile.Option) bool { return o.Name() == "remove" }),
 			IsRead: func(column string) bool {
 				return slices.ContainsFunc(s.queries, func(q *query) bool { return q.reads(t.Name, column) })
 			},
 		}
-		if m := source.Misread(); m != nil {
-			pl.Misread = append(pl.Misread, m)
-		}
+		pl.Misread = append(pl.Misread, func() *misread.Source { return columns.Of(table) })
 	}
 }
 

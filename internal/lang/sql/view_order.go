@@ -18,7 +18,7 @@ import (
 // select all sort keys, a copy that includes them gets the index instead. The stored plan of an earlier release gets
 // neither, so that its store needs no migration.
 func (s *script) keepOrder(view *query, chosen []plan.QueryPlan) {
-	if view.root == nil { // a mistake has been reported, or it is stopped
+	if view.root == nil { // a mistake has been reported
 		return
 	}
 	order := sqlquery.ViewOrder{Columns: view.Bound.Columns, Keys: view.Bound.Order}
@@ -52,7 +52,7 @@ func (s *script) addSortedCopy(view *query, order *sqlquery.ViewOrder, chosen []
 	if !planner.NeedsSplit(cause) {
 		return cause
 	}
-	rest, err := s.split(s.newParts(view, s.bindingToSplit(view, sorted, chosen)), chosen)
+	rest, err := s.split(s.newParts(view, sorted.Bound.ForSplit), chosen)
 	if err != nil {
 		return err
 	}

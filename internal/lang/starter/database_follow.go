@@ -31,11 +31,6 @@ func Validate(text []byte) (*plan.Outline, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, h := range compiled.QueryHistory {
-		if h.Mistake != nil { // the file is for a new store
-			return nil, errors.New(h.Reason)
-		}
-	}
 	return compiled.Outline, nil
 }
 

@@ -10,7 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 )
@@ -248,7 +248,7 @@ func (p *Pipeline) source(t *text, clock *Field) {
 		t.line("      %s", f.declaration())
 	}
 	if more := len(p.Fields) - len(p.listed()); more > 0 {
-		t.line("      # and %s more", humanize.Int(int64(more)))
+		t.line("      # and %s more", phrase.Int(int64(more)))
 	}
 	if clock != nil {
 		t.line("    # Windows need event time. lateness is how far out of order records may arrive.")
@@ -274,7 +274,7 @@ func (p *Pipeline) origin() string {
 	if p.FromSchema {
 		return "come from the schema"
 	}
-	return "fit the " + humanize.Records(int64(p.Records)) + " sampled"
+	return "fit the " + phrase.Records(int64(p.Records)) + " sampled"
 }
 
 // group returns the field to group by, or nil.

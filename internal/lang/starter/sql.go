@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
@@ -105,7 +105,7 @@ func (p *Pipeline) SQL() []byte {
 		}
 	}
 	if more := len(p.Fields) - len(p.listed()); more > 0 {
-		t.line("-- Left out: %s.", humanize.Count(int64(more), "more field", "more fields"))
+		t.line("-- Left out: %s.", phrase.Count(int64(more), "more field", "more fields"))
 	}
 	declared.table(t)
 	declared.views(t)

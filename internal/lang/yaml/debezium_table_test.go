@@ -17,7 +17,6 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
@@ -233,7 +232,7 @@ func TestTableOfChangeEventsRunsOnSlots(t *testing.T) {
 	in, _ := d.batches(3)
 	in = append(in, nil) // a day later
 	for _, text := range []string{documentsYAML, strings.Replace(documentsYAML, "key: id", `key: id, remove: owner == "o1"`, 1)} {
-		pl, err := released.Unwrap(parsed(t, text)().Plan())
+		pl, err := parsed(t, text)().Plan()
 		check(err)
 		steps := stepsOf(t, pl, in)
 		steps[len(steps)-1].Clock = enginetest.Clock.Add(26 * time.Hour)

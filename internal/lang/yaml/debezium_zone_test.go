@@ -11,12 +11,13 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/tridentd/tridentd/admin"
 	"github.com/tridentd/tridentd/connect/debezium"
 	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/op/cdc"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/test/aged"
+	"github.com/tridentd/tridentd/txstate"
 )
 
 type dayInUTC struct {
@@ -75,7 +76,7 @@ func daysOnceShown[V any](t *testing.T, h *engine.Handle, n int64, number func(V
 	return rows
 }
 
-func TestStoreThatIgnoredAZoneResumesUntilItIsRebuilt(t *testing.T) {
+func TestStoreThatIgnoredAZoneIsCorrected(t *testing.T) {
 	for front, build := range map[string]func(path string, zoned bool) *engine.Pipeline{
 		"go": func(path string, zoned bool) *engine.Pipeline {
 			if zoned {
@@ -118,22 +119,12 @@ states:
 				return daysOnceShown(t, h, n, func(n int64) int64 { return n })
 			}
 			set(ignoringZones(t, build(path, true), build(path, false)), 1)
+			aged.Store(t, filepath.Join(options.DataDir, "p"), "p", txstate.SemanticsStableDigests, nil)
 
-			warns := func() bool {
-				return strings.Contains(log.String(), "declared-zones") && strings.Contains(log.String(), `MigrateOptions.Rebuild days"`)
-			}
-			for n := range int64(2) {
-				log.Reset()
-				if got := fmt.Sprint(set(build(path, true), 2+n)); got != fmt.Sprintf("map[1970-01-02 00:00:00 +0000 UTC:%d]", 2+n) || !warns() {
-					t.Fatalf("on the old store the table is %s, and the log says %s", got, &log)
-				}
-			}
-			target := admin.Target{Pipeline: build(path, true), DataDir: options.DataDir}
-			_, err := admin.Migrate(t.Context(), target, admin.MigrateOptions{Rebuild: []string{"days"}})
-			must(err)
-			log.Reset()
-			if got := fmt.Sprint(set(build(path, true), 4)); got != "map[1970-01-01 23:00:00 +0000 UTC:4]" || warns() {
-				t.Errorf("after the migration the table is %s, and the log says %s", got, &log)
+			must(engine.Run(t.Context(), build(path, true), engine.Options{DataDir: options.DataDir, Logger: options.Logger, UntilCaughtUp: true}))
+			got := fmt.Sprint(set(build(path, true), 2))
+			if got != "map[1970-01-01 23:00:00 +0000 UTC:2]" {
+				t.Errorf("after the upgrade the table is %s, and the log says %s", got, &log)
 			}
 		})
 	}

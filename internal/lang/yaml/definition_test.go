@@ -9,7 +9,6 @@ import (
 
 	"github.com/tridentd/tridentd/internal/lang/pipeline"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
 )
 
 func definitionOf(t *testing.T, yaml string) *plan.Definition {
@@ -26,7 +25,7 @@ func definitionOf(t *testing.T, yaml string) *plan.Definition {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return released.Compiled(pl).Definition
+	return pl.Definition
 }
 
 func TestDefinitionSaysWhatDecidesTheResults(t *testing.T) {

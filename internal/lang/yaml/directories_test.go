@@ -11,13 +11,13 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/tridentd/tridentd/admin"
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/connect/debezium"
 	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/plan/released"
+	"github.com/tridentd/tridentd/internal/test/aged"
+	"github.com/tridentd/tridentd/txstate"
 )
 
 func putFiles(t *testing.T, dir string, files map[string]string) string {
@@ -97,7 +97,7 @@ func TestPartitionColumnsInGo(t *testing.T) {
 	}
 }
 
-func TestStoreThatIgnoredPartitionColumnsResumesUntilItIsRebuilt(t *testing.T) {
+func TestStoreThatIgnoredPartitionColumnsIsCorrected(t *testing.T) {
 	type sale struct{ Shop codec.Null[string] }
 	for front, build := range map[string]func(dir string) *engine.Pipeline{
 		"go": func(dir string) *engine.Pipeline {
@@ -114,24 +114,17 @@ streams:
 		},
 	} {
 		dir, dataDir := putFiles(t, t.TempDir(), map[string]string{"shop=north/part": "{}"}), t.TempDir()
-		old, err := released.Unwrap(build(dir).Plan())
+		old, err := build(dir).Plan()
 		if err != nil {
 			t.Fatal(err)
 		}
 		old.Sources[0].Partitioned = false // as in release 7e3183f9
-		countsAfterRun(t, engine.Wrap(released.Of(old)), dataDir)
+		countsAfterRun(t, engine.Wrap(old), dataDir)
+		aged.Store(t, filepath.Join(dataDir, "p"), "p", txstate.Semantics5, nil)
 
 		putFiles(t, dir, map[string]string{"shop=south/part": "{}"})
-		got, warnings := countsAfterRun(t, build(dir), dataDir)
-		if got != ":2" || !strings.Contains(warnings, "partition-columns") || !strings.Contains(warnings, "Rebuild counts") {
-			t.Errorf("%s: the old store has %s; warnings: %s", front, got, warnings)
-		}
-		target := admin.Target{Pipeline: build(dir), DataDir: dataDir}
-		if _, err := admin.Migrate(t.Context(), target, admin.MigrateOptions{Rebuild: []string{"counts"}}); err != nil {
-			t.Fatal(err)
-		}
-		if got, warnings := countsAfterRun(t, build(dir), dataDir); got != "north:1 south:1" || warnings != "" {
-			t.Errorf("%s: the rebuilt store has %s; warnings: %s", front, got, warnings)
+		if got, warnings := countsAfterRun(t, build(dir), dataDir); got != "north:1 south:1" {
+			t.Errorf("%s: the upgraded store has %s; warnings: %s", front, got, warnings)
 		}
 	}
 }

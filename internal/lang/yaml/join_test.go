@@ -377,7 +377,7 @@ func TestDefinitionOfJoins(t *testing.T) {
 	}
 	got := map[string][]string{}
 	for _, d := range pl.Definition.States {
-		for _, w := range d.Ways {
+		for _, w := range d.Paths {
 			got[d.Schema.Name] = append(got[d.Schema.Name], w.Source+": "+strings.Join(w.Steps, "; "))
 		}
 	}

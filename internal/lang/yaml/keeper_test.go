@@ -50,13 +50,13 @@ func TestKeeper(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if pl.Keeper == nil || pl.Keeper.Describe != tc.line || pl.Keeper.Lock != nil != tc.locks {
-				t.Fatalf("the keeper is %+v", pl.Keeper)
+			if pl.Coordination == nil || pl.Coordination.Describe != tc.line || pl.Coordination.Lock != nil != tc.locks {
+				t.Fatalf("the keeper is %+v", pl.Coordination)
 			}
 			if !strings.Contains(strings.Join(pl.Lines, "\n"), tc.line) || strings.Contains(pl.Text, "zookeeper") {
 				t.Errorf("the plan says %q, its text %q", pl.Lines, pl.Text)
 			}
-			m, err := pl.Keeper.Record(emitter.Env{})
+			m, err := pl.Coordination.Record(emitter.Env{})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -69,8 +69,8 @@ func TestKeeper(t *testing.T) {
 		})
 	}
 	pl, err := parsed(t, strings.Replace(kept(""), "zookeeper:\n", "", 1)).Plan()
-	if err != nil || pl.Keeper != nil {
-		t.Errorf("a keeper of a pipeline that names none: %+v, %v", pl.Keeper, err)
+	if err != nil || pl.Coordination != nil {
+		t.Errorf("a keeper of a pipeline that names none: %+v, %v", pl.Coordination, err)
 	}
 }
 

@@ -65,8 +65,8 @@ func TestQueriesArePlanned(t *testing.T) {
 		t.Errorf("the plan is another:\n%s\n%s", a.Text, b.Text)
 	}
 	for i, e := range b.Exchanges {
-		if e.State.Mergeable != a.Exchanges[i].State.Mergeable {
-			t.Errorf("state %s is written otherwise", e.State.Schema.Name)
+		if e.OwnState().Mergeable != a.Exchanges[i].OwnState().Mergeable {
+			t.Errorf("state %s is written otherwise", e.OwnState().Schema.Name)
 		}
 	}
 	if len(a.Queries) != 0 || len(b.Queries) != 1 {

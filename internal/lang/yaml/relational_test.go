@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -218,16 +217,5 @@ streams:
 		if got := pl.FillPlanner.States(states) != nil; got != derived {
 			t.Errorf("with a function that is %s, %v can be derived: %t", purity, states, got)
 		}
-	}
-}
-
-func TestAShortConstantListDoesNotCountAsExpandingRecords(t *testing.T) {
-	pl := planOf(t, `
-pipeline: p
-sources: {in: {file: {paths: [in.jsonl]}, decode: json}}
-streams: {out: {from: in, steps: [{flat_map: {i: '[1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15]'}}, {aggregate: {n: sum(i)}}]}}
-`)
-	if slices.ContainsFunc(pl.Corrections, func(c plan.Correction) bool { return c.Name == "record-limits" }) {
-		t.Errorf("the corrections are %v", pl.Corrections)
 	}
 }

@@ -14,8 +14,8 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/lang/pipeline"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -254,7 +254,7 @@ func (b *bench) state(name string) (string, error) {
 			if len(rest) > 0 {
 				return "", fmt.Errorf("key %x has more than %d columns", key, len(sc.Key))
 			}
-			vals, err := agg.Results(nil, b.states[i][key])
+			vals, err := aggcell.Results(nil, b.states[i][key])
 			if err != nil {
 				return "", err
 			}

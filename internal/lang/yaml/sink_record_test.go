@@ -49,18 +49,6 @@ func recordText(r sink.Record) string {
 	return text
 }
 
-func TestPlainSinksKeepEmptyValues(t *testing.T) {
-	for encode, want := range map[string]bool{"bytes": true, "string": true, "json": false} {
-		p, err := kafkaRelay("decode: string", "encode: "+encode, "topic: out")
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := p.Binder.Catalog.Sinks[0].Connector.KeepsEmpty; got != want {
-			t.Errorf("%s: KeepsEmpty is %t", encode, got)
-		}
-	}
-}
-
 func TestKafkaSinkRecords(t *testing.T) {
 	raw := func(key string, value []byte, timestamp int64, headers ...string) string {
 		r := batch.Record{Key: []byte(key), Value: value, Timestamp: timestamp}

@@ -126,7 +126,7 @@ streams:
 		{"w", "days", true, []int{0, 1}, 2, 24 * time.Hour},
 	} {
 		e := pl.Exchanges[i]
-		s := e.State
+		s := e.OwnState()
 		if e.Name != c.name || s.Schema.Name != c.state || s.Mergeable != c.mergeable || len(s.Schema.Key) != c.key {
 			t.Errorf("exchange %d: %s, state %s, mergeable %t, key %v", i, e.Name, s.Schema.Name, s.Mergeable, s.Schema.Key)
 		}
@@ -141,7 +141,7 @@ streams:
 			t.Errorf("%s: window %+v", c.name, w)
 		}
 	}
-	if w := pl.Exchanges[2].State.Schema.Window; w.Offset != int64(time.Hour) || w.Retention != int64(48*time.Hour) {
+	if w := pl.Exchanges[2].OwnState().Schema.Window; w.Offset != int64(time.Hour) || w.Retention != int64(48*time.Hour) {
 		t.Errorf("window %+v", w)
 	}
 	if again, _ := p.Plan(); again == pl || again.Sources[0] == pl.Sources[0] {

@@ -23,7 +23,6 @@ import (
 	"github.com/tridentd/tridentd/engine/enginetest"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/notice"
 	"github.com/tridentd/tridentd/spec"
 )
@@ -60,7 +59,7 @@ func warningsOf(t *testing.T, p *engine.Pipeline, in ...enginetest.Input) string
 			t.Fatal(err)
 		}
 	}
-	pl, err := released.Unwrap(p.Plan())
+	pl, err := p.Plan()
 	check(err)
 	script, err := scripted.NewScript(pl, "warnings", nil, stepsOf(t, pl, in))
 	check(err)

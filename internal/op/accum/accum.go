@@ -1,10 +1,10 @@
 // Package accum computes the aggregate functions of package aggfunc. A function has two accumulators, which both produce
-// the cells of package agg. A [Grouped] adds columns of rows to many groups, for aggregates whose partial results are
+// the cells of package aggcell. A [Grouped] adds columns of rows to many groups, for aggregates whose partial results are
 // merged. A [Retracting] works on the stored state of one group, for updating streams and OVER windows.
 //
 // # Stored layout
 //
-// The operator stores what Retracting.Save returns. That is a varint for a count, and agg.Totals for a sum or a moment.
+// The operator stores what Retracting.Save returns. That is a varint for a count, and aggcell.Totals for a sum or a moment.
 // A function that keeps every value has an opstate.Map that counts them. For count_distinct, the varint number of
 // distinct values precedes it, and its keys are value.AppendSortKey. For a quantile and for percentiles, the varint
 // number of values and the pivots precede it. A function that does not retract (aggfunc.Call.Retracts) has its cell.
@@ -24,7 +24,7 @@ type accumulators struct {
 }
 
 // registry has a row for each function of the table that does not look back. newFed serves any function that has an
-// agg.Feed.
+// aggcell.Feed.
 var registry = map[*aggfunc.Func]accumulators{
 	aggfunc.Count:         {plain[countAcc], newCounter},
 	aggfunc.CountIf:       {plain[countIfAcc], newCounter},

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/index"
 	"github.com/tridentd/tridentd/internal/base/index/indextest"
@@ -54,8 +54,8 @@ func TestAccumulatorsAgreeWithEachOtherAndWithTheTable(t *testing.T) {
 			err = errors.Join(err, retracting.Add(column.Value(i), by, false))
 		}
 		cell, errResult := retracting.Result(nil)
-		got, errGot := agg.Results(nil, cell)
-		want, errWant := agg.Results(nil, grouped.Append(nil, 0))
+		got, errGot := aggcell.Results(nil, cell)
+		want, errWant := aggcell.Results(nil, grouped.Append(nil, 0))
 		if err := errors.Join(err, errResult, errGot, errWant); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
@@ -120,7 +120,7 @@ func TestFunctionsThatKeepAllValuesEqualARecomputation(t *testing.T) {
 				err = errors.Join(err, a.Add(value.IntOf(r.x), value.IntOf(r.position), retract))
 			}
 			cell, errResult := a.Result(nil)
-			got, errGot := agg.Results(nil, cell)
+			got, errGot := aggcell.Results(nil, cell)
 			saved = slices.Clone(a.Save())
 			if err := errors.Join(err, errResult, errGot, x.Err()); err != nil {
 				t.Fatalf("%s: %v", c.fn.Name, err)

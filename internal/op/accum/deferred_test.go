@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/index"
 	"github.com/tridentd/tridentd/internal/base/spill"
@@ -46,10 +46,10 @@ func changeLargeGroup(t *testing.T, fn *aggfunc.Func, space *spill.Space) []byte
 		counts[n] += int(weightOf(retract))
 		err = errors.Join(err, a.Add(modeEntry(n), value.Value{}, retract))
 	}
-	want := agg.AppendCollect(nil, []value.Value{modeEntry(slices.Index(counts, slices.Max(counts)))})
+	want := aggcell.AppendCollect(nil, []value.Value{modeEntry(slices.Index(counts, slices.Max(counts)))})
 	if fn == aggfunc.CountDistinct {
 		present := slices.DeleteFunc(counts, func(n int) bool { return n == 0 })
-		want = agg.AppendCount(nil, int64(len(present)))
+		want = aggcell.AppendCount(nil, int64(len(present)))
 	}
 	got, resultErr := a.Result(nil)
 	if err := errors.Join(err, resultErr, x.Err(), space.Err()); err != nil || !bytes.Equal(got, want) {

@@ -1,7 +1,7 @@
 package accum
 
 import (
-	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/index"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -43,7 +43,7 @@ func (a *distinctList) Result(dst []byte) ([]byte, error) {
 		}
 		a.listed = append(a.listed, value.BytesOf(e.Key))
 	}
-	return agg.AppendCollect(dst, a.listed), nil
+	return aggcell.AppendCollect(dst, a.listed), nil
 }
 
 func (a *distinctList) Save() []byte {

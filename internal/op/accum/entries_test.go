@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/index/indextest"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -83,7 +83,7 @@ func TestFunctionsOfEntriesEqualARecomputation(t *testing.T) {
 func listedNumbers(t *testing.T, a Retracting) (all []float64) {
 	t.Helper()
 	cell, errResult := a.Result(nil)
-	results, errCell := agg.Results(nil, cell)
+	results, errCell := aggcell.Results(nil, cell)
 	if err := errors.Join(errResult, errCell); err != nil {
 		t.Fatal(err)
 	}

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -63,7 +63,7 @@ func (a *countAcc) Add(_, _ *vec.Column, _, groups []int32) (int32, error) {
 	return 0, nil
 }
 
-func (a *countAcc) Append(dst []byte, g int) []byte { return agg.AppendCount(dst, a.n[g]) }
+func (a *countAcc) Append(dst []byte, g int) []byte { return aggcell.AppendCount(dst, a.n[g]) }
 
 type countIfAcc struct{ countAcc }
 
@@ -83,7 +83,7 @@ func (a *countIfAcc) Add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
 }
 
 type intSum struct {
-	sum agg.Int128
+	sum aggcell.Int128
 	n   int64
 }
 
@@ -113,9 +113,9 @@ func (a *intSumAcc) Add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
 func (a *intSumAcc) Append(dst []byte, g int) []byte {
 	s := &a.s[g]
 	if a.mean {
-		return agg.AppendAvgInt(dst, s.sum.Hi, s.sum.Lo, s.n)
+		return aggcell.AppendAvgInt(dst, s.sum.Hi, s.sum.Lo, s.n)
 	}
-	return agg.AppendSumInt(dst, s.sum.Hi, s.sum.Lo, s.n)
+	return aggcell.AppendSumInt(dst, s.sum.Hi, s.sum.Lo, s.n)
 }
 
 type floatSum struct {
@@ -152,9 +152,9 @@ func (a *floatSumAcc) Add(c, _ *vec.Column, sel, groups []int32) (int32, error) 
 func (a *floatSumAcc) Append(dst []byte, g int) []byte {
 	s := &a.s[g]
 	if a.mean {
-		return agg.AppendAvgFloat(dst, s.sum, s.n)
+		return aggcell.AppendAvgFloat(dst, s.sum, s.n)
 	}
-	return agg.AppendSumFloat(dst, s.sum, s.n)
+	return aggcell.AppendSumFloat(dst, s.sum, s.n)
 }
 
 type decimalSum struct {
@@ -191,7 +191,7 @@ func (a *decimalSumAcc) Add(c, _ *vec.Column, sel, groups []int32) (int32, error
 
 func (a *decimalSumAcc) Append(dst []byte, g int) []byte {
 	s := &a.s[g]
-	return agg.AppendDecimalsWithNaNs(dst, a.mean, s.sum, s.n, s.nans)
+	return aggcell.AppendDecimalsWithNaNs(dst, a.mean, s.sum, s.n, s.nans)
 }
 
 // maxTermDigits bounds the digits before the decimal point of each value in a sum. A count is less than 10^19, so the
@@ -201,7 +201,7 @@ const maxTermDigits = decimal.MaxDigits - 19
 var errTermDigits = pgerror.Errorf(pgerror.NumericValueOutOfRange,
 	"a value has more than %d digits before the decimal point", maxTermDigits)
 
-// addTerm adds a value to a sum. Unlike agg.AddDecimal it bounds the value and not the sum, because which values a task
+// addTerm adds a value to a sum. Unlike aggcell.AddDecimal it bounds the value and not the sum, because which values a task
 // adds up depends on the schedule and on the memory limit.
 func addTerm(sum, term decimal.Decimal) (decimal.Decimal, error) {
 	const smallDigits = 19 // the most digits of an int64
@@ -216,7 +216,7 @@ func addTerm(sum, term decimal.Decimal) (decimal.Decimal, error) {
 // numberSumAcc sums an undeclared field. The caller has rejected the values that are not numbers.
 type numberSumAcc struct {
 	mean bool
-	s    []agg.NumberSum
+	s    []aggcell.NumberSum
 }
 
 func (a *numberSumAcc) Reset()     { a.s = a.s[:0] }
@@ -236,9 +236,9 @@ func (a *numberSumAcc) Add(c, _ *vec.Column, sel, groups []int32) (int32, error)
 
 func (a *numberSumAcc) Append(dst []byte, g int) []byte {
 	if a.mean {
-		return agg.AppendAvgNumber(dst, &a.s[g])
+		return aggcell.AppendAvgNumber(dst, &a.s[g])
 	}
-	return agg.AppendSumNumber(dst, &a.s[g])
+	return aggcell.AppendSumNumber(dst, &a.s[g])
 }
 
 // intExtremeAcc is the minimum or maximum of ints.
@@ -271,7 +271,7 @@ func (a *intExtremeAcc) Append(dst []byte, g int) []byte {
 	if a.has[g] {
 		v = value.IntOf(a.best[g])
 	}
-	return agg.AppendMinMax(dst, a.max, v)
+	return aggcell.AppendMinMax(dst, a.max, v)
 }
 
 // timeExtremeAcc is the minimum or maximum of timestamps.
@@ -302,7 +302,7 @@ func (a *timeExtremeAcc) Append(dst []byte, g int) []byte {
 	if a.has[g] {
 		v = a.best[g].Value()
 	}
-	return agg.AppendMinMax(dst, a.max, v)
+	return aggcell.AppendMinMax(dst, a.max, v)
 }
 
 // valueExtremeAcc is the minimum or maximum of values of any kind.
@@ -316,7 +316,7 @@ func (a *valueExtremeAcc) Grow(n int) { a.best = vec.Extend(a.best, n) }
 
 func (a *valueExtremeAcc) Add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
 	for k, i := range sel {
-		if v := c.Value(int(i)); agg.Better(a.max, a.best[groups[k]], v) {
+		if v := c.Value(int(i)); aggcell.Better(a.max, a.best[groups[k]], v) {
 			a.best[groups[k]] = v.Clone()
 		}
 	}
@@ -324,7 +324,7 @@ func (a *valueExtremeAcc) Add(c, _ *vec.Column, sel, groups []int32) (int32, err
 }
 
 func (a *valueExtremeAcc) Append(dst []byte, g int) []byte {
-	return agg.AppendMinMax(dst, a.max, a.best[g])
+	return aggcell.AppendMinMax(dst, a.max, a.best[g])
 }
 
 type firstAcc struct{ v []value.Value }
@@ -341,7 +341,7 @@ func (a *firstAcc) Add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
 	return 0, nil
 }
 
-func (a *firstAcc) Append(dst []byte, g int) []byte { return agg.AppendFirst(dst, a.v[g]) }
+func (a *firstAcc) Append(dst []byte, g int) []byte { return aggcell.AppendFirst(dst, a.v[g]) }
 
 // lastAcc keeps the last value of each group in the row encoding, in a buffer that it reuses.
 type lastAcc struct {
@@ -366,13 +366,13 @@ func (a *lastAcc) Add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
 
 func (a *lastAcc) Append(dst []byte, g int) []byte {
 	if !a.has[g] {
-		return agg.AppendLast(dst, value.NullValue())
+		return aggcell.AppendLast(dst, value.NullValue())
 	}
 	v, _, err := value.ViewBinary(a.v[g])
 	if err != nil {
 		panic(fmt.Sprintf("accum: a value does not survive its encoding: %v", err))
 	}
-	return agg.AppendLast(dst, v)
+	return aggcell.AppendLast(dst, v)
 }
 
 // Listing is a Grouped whose cells grow with each row.
@@ -411,12 +411,12 @@ func (a *collectAcc) Add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
 	return 0, nil
 }
 
-func (a *collectAcc) Append(dst []byte, g int) []byte { return agg.AppendCollect(dst, a.v[g]) }
+func (a *collectAcc) Append(dst []byte, g int) []byte { return aggcell.AppendCollect(dst, a.v[g]) }
 
 // Fed computes the functions that need more than a number or a value, such as sketches.
 type Fed struct {
 	call  aggfunc.Call
-	feeds []agg.Feed
+	feeds []aggcell.Feed
 	// Canonical makes 2 and 2.0 one value.
 	Canonical bool
 }
@@ -442,7 +442,7 @@ func (a *Fed) Grow(n int) {
 			a.feeds = a.feeds[:next+1]
 			continue
 		}
-		f, err := agg.NewFeed(a.call.Name, a.call.Type, a.call.Param, a.call.Args == 2)
+		f, err := aggcell.NewFeed(a.call.Name, a.call.Type, a.call.Param, a.call.Args == 2)
 		if err != nil {
 			panic(fmt.Sprintf("accum: %s(%s): %v", a.call.Name, a.call.Param, err))
 		}

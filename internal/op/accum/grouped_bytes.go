@@ -1,7 +1,7 @@
 package accum
 
 import (
-	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
@@ -69,7 +69,7 @@ func (a *textExtremeAcc) Append(dst []byte, g int) []byte {
 	default:
 		v = value.StringOf(vec.Text(best))
 	}
-	return agg.AppendMinMax(dst, a.max, v)
+	return aggcell.AppendMinMax(dst, a.max, v)
 }
 
 // byAcc is min_by or max_by where an int or a timestamp decides. The first row wins ties.
@@ -123,5 +123,5 @@ func (a *byAcc) Append(dst []byte, g int) []byte {
 	default:
 		best = value.IntOf(a.best[g].Nanos)
 	}
-	return agg.AppendBy(dst, a.max, best, encoded)
+	return aggcell.AppendBy(dst, a.max, best, encoded)
 }

@@ -1,7 +1,7 @@
 package accum
 
 import (
-	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/index"
@@ -80,9 +80,9 @@ func (a *mode) Result(dst []byte) ([]byte, error) {
 		best, found = a.rows.AtOrAfter(a.rowOf(best.Key[rankingPrefix:]))
 	}
 	if !found {
-		return agg.AppendCollect(dst, nil), nil
+		return aggcell.AppendCollect(dst, nil), nil
 	}
-	return agg.AppendCollect(dst, []value.Value{value.BytesOf(best.Key[1:])}), nil
+	return aggcell.AppendCollect(dst, []value.Value{value.BytesOf(best.Key[1:])}), nil
 }
 
 func (a *mode) Save() []byte {

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"cmp"
 
-	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/index"
@@ -59,7 +59,7 @@ func (a *percentiles) Add(entry, _ value.Value, retract bool) error {
 func (a *percentiles) Result(dst []byte) ([]byte, error) {
 	if a.n <= 0 {
 		clear(a.pivots)
-		return agg.AppendCollect(dst, nil), nil
+		return aggcell.AppendCollect(dst, nil), nil
 	}
 	a.results = a.results[:0]
 	for i, p := range a.wanted {
@@ -72,7 +72,7 @@ func (a *percentiles) Result(dst []byte) ([]byte, error) {
 		}
 		a.results = append(a.results, value.BytesOf(aggfunc.NewEntry(nil, v)))
 	}
-	return agg.AppendCollect(dst, a.results), nil
+	return aggcell.AppendCollect(dst, a.results), nil
 }
 
 // find returns a percentile, and moves its pivot there.

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/index"
@@ -91,7 +91,7 @@ func ReadCount(cells []byte) (n int64, rest []byte, err error) {
 	return r.Varint(), r.Rest(), r.Err()
 }
 
-func (a *counter) Result(dst []byte) ([]byte, error) { return agg.AppendCount(dst, a.n), nil }
+func (a *counter) Result(dst []byte) ([]byte, error) { return aggcell.AppendCount(dst, a.n), nil }
 func (a *counter) Clear()                            { a.n = 0 }
 
 func (a *counter) Save() []byte {
@@ -111,7 +111,7 @@ func (a *countSum) Add(x, _ value.Value, retract bool) error {
 
 type totals struct {
 	aggfunc.Call
-	sums agg.Totals
+	sums aggcell.Totals
 	buf  []byte
 }
 
@@ -122,7 +122,7 @@ func (a *totals) Load(_ *index.Index, _ int, b []byte) error {
 
 func (a *totals) Add(x, _ value.Value, retract bool) error { return a.sums.Add(x, retract) }
 func (a *totals) Result(dst []byte) ([]byte, error)        { return a.sums.AppendCell(dst), nil }
-func (a *totals) Clear()                                   { a.sums = agg.NewTotals(a.Name, a.Type) }
+func (a *totals) Clear()                                   { a.sums = aggcell.NewTotals(a.Name, a.Type) }
 
 func (a *totals) AddCell(cells []byte, retract bool) ([]byte, error) {
 	return a.sums.AddCell(cells, retract)
@@ -187,7 +187,7 @@ func (a *ordered) Result(dst []byte) ([]byte, error) {
 	}
 	if a.Func == aggfunc.Min || a.Func == aggfunc.Max {
 		best = append(best, [2]value.Value{}) // null, for a group without values
-		return agg.AppendMinMax(dst, a.Func == aggfunc.Max, best[0][0]), nil
+		return aggcell.AppendMinMax(dst, a.Func == aggfunc.Max, best[0][0]), nil
 	}
 	return appendFed(dst, a.Call, best...)
 }
@@ -278,7 +278,7 @@ func (a *distinct) apply(key []byte, weight int64) error {
 
 func (a *distinct) Result(dst []byte) ([]byte, error) {
 	a.deferred.flush(a)
-	return agg.AppendCount(dst, a.n), nil
+	return aggcell.AppendCount(dst, a.n), nil
 }
 
 func (a *distinct) Save() []byte {
@@ -293,9 +293,9 @@ func (a *distinct) Clear() {
 	a.n = 0
 }
 
-// appendFed appends the cell that a function with an agg.Feed has for the given arguments.
+// appendFed appends the cell that a function with an aggcell.Feed has for the given arguments.
 func appendFed(dst []byte, f aggfunc.Call, rows ...[2]value.Value) ([]byte, error) {
-	feed, err := agg.NewFeed(f.Name, f.Type, f.Param, f.Args == 2)
+	feed, err := aggcell.NewFeed(f.Name, f.Type, f.Param, f.Args == 2)
 	if err != nil {
 		return dst, err
 	}
@@ -348,7 +348,7 @@ func (a *fold) Result(dst []byte) ([]byte, error) {
 func (a *fold) merge() error {
 	delta, err := a.delta()
 	if err == nil && len(a.cell) > 0 {
-		delta, err = agg.Merge(nil, a.cell, delta)
+		delta, err = aggcell.Merge(nil, a.cell, delta)
 	}
 	a.cell = delta
 	a.inserts = a.inserts[:0]
@@ -364,15 +364,15 @@ func (a *fold) delta() ([]byte, error) {
 	}
 	switch a.Func {
 	case aggfunc.First:
-		return agg.AppendFirst(nil, first), nil
+		return aggcell.AppendFirst(nil, first), nil
 	case aggfunc.Last:
-		return agg.AppendLast(nil, last), nil
+		return aggcell.AppendLast(nil, last), nil
 	case aggfunc.Collect:
 		all := make([]value.Value, len(a.inserts))
 		for i, r := range a.inserts {
 			all[i] = r[0]
 		}
-		return agg.AppendCollect(nil, all), nil
+		return aggcell.AppendCollect(nil, all), nil
 	}
 	return appendFed(nil, a.Call, a.inserts...)
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/index"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -56,9 +56,9 @@ func (a *sequence) Result(dst []byte) ([]byte, error) {
 	}
 	switch a.Func {
 	case aggfunc.First:
-		return agg.AppendFirst(dst, append(a.values, value.Value{})[0]), nil
+		return aggcell.AppendFirst(dst, append(a.values, value.Value{})[0]), nil
 	case aggfunc.Last:
-		return agg.AppendLast(dst, append(a.values, value.Value{})[0]), nil
+		return aggcell.AppendLast(dst, append(a.values, value.Value{})[0]), nil
 	case aggfunc.FirstN, aggfunc.LastN:
 		rows := make([][2]value.Value, len(a.values))
 		for i, v := range a.values {
@@ -66,7 +66,7 @@ func (a *sequence) Result(dst []byte) ([]byte, error) {
 		}
 		return appendFed(dst, a.Call, rows...)
 	}
-	return agg.AppendCollect(dst, a.values), nil
+	return aggcell.AppendCollect(dst, a.values), nil
 }
 
 // read fills a.values with the values of the result, in the order of their positions.

@@ -9,14 +9,13 @@ import (
 	"github.com/tridentd/tridentd/internal/op/optest"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
-	"github.com/tridentd/tridentd/txstate"
 	"github.com/tridentd/tridentd/window"
 )
 
 // The watermark stands still, so the first life of the key never ends.
 func TestALaterLifeCostsTheSameHoweverLongItIs(t *testing.T) {
 	a := Retracting{Functions: []aggfunc.Call{{Func: aggfunc.CountDistinct, Args: 1}}, TTL: 10, AppendOnly: true}
-	k := optest.NewKey(t, a.operator().ExpiringByRows(), txstate.CurrentSemantics)
+	k := optest.NewKey(t, a.operator().ExpiringByRows())
 	k.Changes = plan.AsArrived
 	row := func(at int64) []byte {
 		return plan.Change{Row: value.AppendBinary(AppendStamp(nil, new(batch.Batch), at), value.IntOf(at))}.Append(nil)
@@ -45,7 +44,7 @@ func TestARowOfSlidingCountWindowsCostsInProportionToTheirSize(t *testing.T) {
 		e := &plan.Exchange{Kind: &plan.Process{State: new(plan.State), Output: results}}
 		a := Retracting{Functions: []aggfunc.Call{{Func: aggfunc.Count}}}
 		a.InstallKeyed(e, Keyed{Windows: &plan.Windows{Shape: window.SlidingCount(size, 1)}})
-		k := optest.NewKey(t, e.NewOperator(), txstate.CurrentSemantics)
+		k := optest.NewKey(t, e.NewOperator())
 		k.Changes = e.Process().Changes
 		var rows [][]byte
 		for n := range 2*size + 1 {
@@ -76,7 +75,7 @@ func TestAnOrderedAggregateCostsTheSameInALargerGroup(t *testing.T) {
 		}
 		cost := func(n int) int {
 			o := Retracting{Functions: []aggfunc.Call{{Func: c.fn, Param: c.param, Args: 1}}}.operator()
-			k := optest.NewKey(t, o, txstate.CurrentSemantics)
+			k := optest.NewKey(t, o)
 			k.Changes = plan.Consolidated
 			var rows [][]byte
 			for i := range n {

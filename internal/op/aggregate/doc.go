@@ -3,7 +3,7 @@
 //
 // # Stored layout
 //
-// The results of every aggregate are cells (package agg). Sessions and count windows have a further state: see package
+// The results of every aggregate are cells (package aggcell). Sessions and count windows have a further state: see package
 // keyedwindow.
 //
 // A Retracting keeps its groups in the state that has plan.RoleGroups. With a TTL, a value begins with three

@@ -3,7 +3,7 @@ package aggregate
 import (
 	"slices"
 
-	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -18,7 +18,7 @@ func combinePartial(dst, a, b []byte) ([]byte, error) {
 		i := slices.IndexFunc(sums, func(sum plan.Change) bool { return sum.Weight == c.Weight })
 		if i < 0 {
 			sums = append(sums, c)
-		} else if sums[i].Row, err = agg.Merge(nil, sums[i].Row, c.Row); err != nil {
+		} else if sums[i].Row, err = aggcell.Merge(nil, sums[i].Row, c.Row); err != nil {
 			return dst, err
 		}
 	}

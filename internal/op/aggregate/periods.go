@@ -11,7 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// ExpiringByRows implements ttl.Correctable.
+// ExpiringByRows implements ttl.ByClock.
 func (o *aggregate) ExpiringByRows() plan.Operator {
 	if o.TTL == 0 || !o.AppendOnly {
 		return nil

@@ -20,7 +20,7 @@ import (
 // Retracting describes an aggregate that takes inserts and retractions.
 //
 // A row is a stamp (AppendStamp), if Stamped says so, followed by the arguments of all functions in the row encoding. The results
-// are ordinary cells (package agg).
+// are ordinary cells (package aggcell).
 type Retracting struct {
 	Functions []aggfunc.Call
 	// TTL is how long after its last change a group expires, in nanoseconds; 0 means never.
@@ -178,13 +178,13 @@ func (o *aggregate) restart(c *plan.KeyContext) {
 
 // finish publishes the results of the group, and returns its new value.
 func (o *aggregate) finish(c *plan.KeyContext, key []byte, hadRows bool) (_ []byte, keep bool, err error) {
-	hasRows, total := o.group.rows > 0, o.Total && !c.Legacy.OmitsEmptyTotal
+	hasRows := o.group.rows > 0
 	if o.group.rows < 0 {
 		return nil, false, index.ErrNotInserted
 	}
 	if !hasRows {
 		o.clear()
-		if !total {
+		if !o.Total {
 			return nil, false, o.publish(c, key, hadRows, nil)
 		}
 	}
@@ -192,7 +192,7 @@ func (o *aggregate) finish(c *plan.KeyContext, key []byte, hadRows bool) (_ []by
 		return nil, false, err
 	}
 	o.save()
-	if total && (!hadRows || !hasRows) {
+	if o.Total && (!hadRows || !hasRows) {
 		return o.val, hasRows, o.publishVacancy(c, key, hadRows || hasRows)
 	}
 	return o.val, true, o.publish(c, key, hadRows, o.cells)

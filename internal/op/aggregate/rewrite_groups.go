@@ -5,8 +5,8 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
-	"github.com/tridentd/tridentd/internal/base/aggport"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/index"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -54,7 +54,7 @@ func SavedFrom(f aggfunc.Call, cell []byte) ([]byte, error) {
 		_, err = a.(accum.Summing).AddCell(cell, false)
 	case aggfunc.Min, aggfunc.Max:
 		var results []value.Value
-		if results, err = aggport.Results(cell, 1); err == nil {
+		if results, err = aggcell.CountedResults(cell, 1); err == nil {
 			err = a.Add(results[0], value.NullValue(), false)
 		}
 	}
@@ -117,7 +117,7 @@ func (e *GroupsEdit) accumulator(i int, stored [][]byte) (_ []byte, err error) {
 
 // NewGroup returns the group with the given results, for an aggregate of append-only rows that has had no groups.
 func (e *GroupsEdit) NewGroup(results []byte) ([]byte, error) {
-	cells, err := aggport.Split(results)
+	cells, err := aggcell.Split(results)
 	out := enc.AppendUvarint(nil, 1) // without retractions, it matters only that there are rows
 	for i := 0; i < len(cells) && err == nil; i++ {
 		var saved []byte

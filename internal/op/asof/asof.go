@@ -93,7 +93,7 @@ func (o *History) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ [
 		last = d[n:]
 		if len(last) == 0 {
 			last = []byte{plan.TableRemoves}
-			at = o.addTombstone(c, at)
+			at = o.addTombstone(at)
 		} else {
 			o.addVersion(at, last)
 		}
@@ -113,18 +113,14 @@ var tombstone = []byte{plan.TableRemoves, 1}
 func timeOf(version opstate.Entry) int64 { return ^opstate.TimeOf(version.Key) }
 
 // addTombstone removes the newest version, whatever the tombstone's timestamp. It returns the time of the removal.
-func (o *History) addTombstone(c *plan.KeyContext, at int64) int64 {
+func (o *History) addTombstone(at int64) int64 {
 	if newest, ok := o.versions.Front(); ok {
 		if bytes.Equal(newest.Value, tombstone) {
 			return max(at, timeOf(newest))
 		}
 		at = max(at, opstate.Plus(timeOf(newest), 1))
 	}
-	version := tombstone
-	if c.Legacy.KeepsMovedTombstones {
-		version = []byte{plan.TableRemoves}
-	}
-	o.versions.Set(versionKey(at), version)
+	o.versions.Set(versionKey(at), tombstone)
 	return at
 }
 
@@ -146,10 +142,7 @@ func (o *History) trim(c *plan.KeyContext, written int64) {
 	if written <= math.MinInt64+o.Keep {
 		return
 	}
-	cutoff := written - o.Keep
-	if !c.Legacy.TablesIgnoreReaders {
-		cutoff = min(cutoff, c.Cutoff)
-	}
+	cutoff := min(written-o.Keep, c.Cutoff)
 	if oldest, ok := versionAt(&o.versions, cutoff); ok {
 		o.versions.DropFrom(append(slices.Clip(oldest.Key), 0))
 	}

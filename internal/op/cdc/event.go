@@ -10,11 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/format/debezium"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/txstate"
 )
-
-// Correction covers the order of change events and the conversion of their values.
-var Correction = plan.Correction{Name: "change-events", Since: txstate.Semantics3}
 
 // DeleteRemedy says what to do about a delete that lacks the table's key.
 const DeleteRemedy = "key the table by the primary key, or set REPLICA IDENTITY FULL in the database"
@@ -49,7 +45,7 @@ type Event struct {
 	// Hidden says that the table's condition for removing rows holds for Row.
 	Hidden bool
 
-	// detailed is false in batches before semantics version 3. Their events lack Before and Unlogged, and have only the
+	// detailed is false for the events that the first two releases have stored. They lack Before and Unlogged, and have only the
 	// basic position. They have an Origin only if Unchanged is not empty.
 	detailed bool
 	// These have a meaning only within a batch.

@@ -102,7 +102,6 @@ func (s *ColumnSender) sendCopies(tc *plan.TaskContext, d *Decoded, i int32, e *
 // sendChange sends an event whose old and new row have the IDs s.oldKey and s.key. Either may be empty.
 func (s *ColumnSender) sendChange(tc *plan.TaskContext, e *Event, d *details) error {
 	counts, log := tc.Out[s.Slot], tc.Out[s.Slot-1]
-	e.Position = positionIn(tc, e.Position)
 	e.turn = turn{task: s.taskOf(tc), n: uint64(counts.Len() + log.Len())}
 	s.oldRow = d.append(s.oldRow[:0])
 	s.buf = e.appendDelta(s.buf[:0], tc.Batch, s.oldRow, false)

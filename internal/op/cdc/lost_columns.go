@@ -161,7 +161,7 @@ func (t *sightingTask) Begin(tc *plan.TaskContext) error {
 	if err := t.ChangeTask.Begin(tc); err != nil {
 		return err
 	}
-	t.ChangeDecoder().OnNewRow(t.see) // Begin replaces the decoder if the batch has another semantics version
+	t.ChangeDecoder().OnNewRow(t.see)
 	return nil
 }
 
@@ -174,10 +174,7 @@ func (t *sightingTask) Process(c *batch.Chunk) error {
 }
 
 func (t *sightingTask) see(row debezium.RowColumns) {
-	if t.tc.Legacy.NullsLostColumns {
-		return
-	}
-	at := sighting{plan.Origin{Partition: t.tc.Partition, Offset: row.Offset}, positionIn(t.tc, row.Position)}
+	at := sighting{plan.Origin{Partition: t.tc.Partition, Offset: row.Offset}, row.Position}
 	if !t.tables[row.Table].covers(&at, row.Lacking) {
 		t.tables[row.Table] = &report{at, slices.Clone(row.Lacking)}
 		t.send(hasColumns, &at, row)

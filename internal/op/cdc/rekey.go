@@ -1,13 +1,14 @@
 package cdc
 
 import (
+	"bytes"
 	"cmp"
 
 	"github.com/tridentd/tridentd/internal/format/debezium"
 	"github.com/tridentd/tridentd/state"
 )
 
-// StoredKeys reads what a table has stored about its row keys, for a migration that changes their spelling.
+// StoredKeys reads what a table has stored about its row keys, for an upgrade.
 type StoredKeys struct {
 	read    func(key []byte) (val []byte, ok bool, err error)
 	headers [][]byte
@@ -31,6 +32,21 @@ func (s *StoredKeys) Own(key []byte) ([]byte, error) {
 	}
 	h, err := readHeader(b)
 	return h.common, err
+}
+
+// LogOf returns the debezium.Position.Log in a row of the positions. isLive is false if the row stands for no row of the
+// table.
+func (s *StoredKeys) LogOf(key, val []byte) (log int64, isLive bool, _ error) {
+	if bytes.Equal(key, s.headers[state.ShardOf(key, len(s.headers))]) {
+		h, err := readHeader(val)
+		if err != nil || h.common == nil {
+			return 0, false, err
+		}
+		val = h.common
+	}
+	var k keyState
+	err := k.read(val)
+	return k.position.Log, k.live, err
 }
 
 // Compare orders two stored keys by their last events. It returns 0 if their order is not known.

@@ -8,7 +8,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/format/debezium"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 const east, west = 1, 2
@@ -31,17 +30,17 @@ func (x *store) takeWarning(text string) {
 
 func TestServersOfSemanticsVersion5(t *testing.T) {
 	x := newStore(t)
-	x.semantics = txstate.Semantics5
-	x.apply(true, on(east, change(debezium.OpInsert, 1, 2, "a", "1")), on(west, change(debezium.OpTruncate, 3, 4, "", "")))
+	x.withoutServers = true
+	x.apply(on(east, change(debezium.OpInsert, 1, 2, "a", "1")), on(west, change(debezium.OpTruncate, 3, 4, "", "")))
 	x.expect("map[]")
 	insert := on(west, change(debezium.OpInsert, 5, 6, "b", "1"))
-	x.apply(true, insert, on(west, change(debezium.OpUpdate, 7, 8, "b", "2")))
+	x.apply(insert, on(west, change(debezium.OpUpdate, 7, 8, "b", "2")))
 
-	x.semantics = txstate.Semantics6
-	x.apply(true, insert, on(east, change(debezium.OpInsert, 9, 10, "c", "1")))
+	x.withoutServers = false
+	x.apply(insert, on(east, change(debezium.OpInsert, 9, 10, "c", "1")))
 	x.expect("map[b:2 c:1]")
 	x.takeWarning("an earlier release has taken for one")
-	x.apply(true, on(west, change(debezium.OpTruncate, 11, 12, "", "")))
+	x.apply(on(west, change(debezium.OpTruncate, 11, 12, "", "")))
 	x.expect("map[c:1]")
 	x.takeWarning("stored without their server")
 }
@@ -55,10 +54,10 @@ func TestKeyChangeAcrossTheUpgradeToServers(t *testing.T) {
 	insert.Unchanged = []int{0}
 	for _, halves := range [][2]Event{{remove, insert}, {insert, remove}} {
 		x := newStore(t)
-		x.semantics = txstate.Semantics5
-		x.apply(true, on(east, change(debezium.OpInsert, 1, 2, "a", row)), halves[0])
-		x.semantics = txstate.Semantics6
-		x.apply(true, halves[1])
+		x.withoutServers = true
+		x.apply(on(east, change(debezium.OpInsert, 1, 2, "a", row)), halves[0])
+		x.withoutServers = false
+		x.apply(halves[1])
 		x.expect("map[b:" + row + "]")
 	}
 }
@@ -70,7 +69,7 @@ func TestTrimmedTopicsWithOneServerName(t *testing.T) {
 		e.Position = e.Position.Basic()
 		e.Origin.Partition.Topic = topic
 		e.Origin.Offset = 100
-		x.apply(true, on(east, e))
+		x.apply(on(east, e))
 	}
 	x.takeWarning("tells the events of east and west apart")
 }
@@ -87,7 +86,7 @@ func TestTheWarningOfASharedKeyNamesBothOrigins(t *testing.T) {
 		for _, batches := range [][][]Event{{{first, second}}, {{first}, {second}}} {
 			x := newStore(t)
 			for _, events := range batches {
-				x.apply(true, events...)
+				x.apply(events...)
 			}
 			x.takeWarning("from table orders in east.orders, and from table " + second.Table +
 				" at offset 0 of " + second.Origin.Partition.String())

@@ -30,7 +30,7 @@ var (
 // noteTopic remembers that an event's topic has its table and server, even if its position needs no lane.
 func (o *logReader) noteTopic(e *Event) {
 	id := laneID{e.Origin.Partition, e.Table, e.Position.Log}
-	if id == o.noted || e.Op == debezium.OpTombstone || o.c.Legacy.MergesServers {
+	if id == o.noted || e.Op == debezium.OpTombstone {
 		return
 	}
 	o.noted = id

@@ -39,7 +39,7 @@ func (r *snapshotRun) begins(e *Event) bool {
 
 // noteSnapshot remembers the snapshot that a row belongs to, and warns if it is new and its table has had earlier events.
 func (o *logReader) noteSnapshot(e *Event) {
-	if e.Op != debezium.OpSnapshot || e.Incremental || o.c.Legacy.ForgetsSnapshots {
+	if e.Op != debezium.OpSnapshot || e.Incremental {
 		return
 	}
 	previous, hasPrevious := o.snapshots.of(e.Table, e.Position.Log)

@@ -12,7 +12,6 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 const testShards = 3
@@ -36,9 +35,10 @@ type store struct {
 	states    map[string]rowMap
 	timers    map[string]map[string]int64
 	now       int64
-	semantics txstate.Semantics // of the detailed batches
-	warnings  []plan.Warning
-	rejected  []string
+	// withoutServers drops the server of each event, as the releases up to semantics version 5 did.
+	withoutServers bool
+	warnings       []plan.Warning
+	rejected       []string
 
 	// These describe the current batch.
 	task   *plan.TaskContext
@@ -62,14 +62,10 @@ func (x *store) check(err error) {
 }
 
 // apply runs a batch. Each run of events from one partition is a task.
-func (x *store) apply(detailed bool, events ...Event) {
+func (x *store) apply(events ...Event) {
 	x.t.Helper()
 	tc := &plan.TaskContext{Batch: &batch.Batch{Time: time.Unix(0, x.now)}, Stage: 1, State: func(name string) state.Reader { return x.states[name] }}
 	x.task, x.writes = tc, nil
-	tc.Legacy = plan.LegacyOf(x.semantics)
-	if !detailed {
-		tc.Legacy = plan.LegacyOf(txstate.SemanticsStableDigests)
-	}
 	for range x.exchanges {
 		d := new(plan.Deltas)
 		d.Reset(testShards)
@@ -77,6 +73,9 @@ func (x *store) apply(detailed bool, events ...Event) {
 	}
 	sender := Sender{Slot: len(x.exchanges) - 1}
 	for _, e := range events {
+		if x.withoutServers {
+			e.Position.Log = 0
+		}
 		x.check(sender.Send(tc, &e))
 	}
 	for i, e := range x.exchanges {
@@ -156,7 +155,7 @@ func (x *store) operate(e *plan.Exchange, next plan.StageTask, deltas map[string
 		}
 	}
 	c := &plan.KeyContext{
-		Batch: x.task.Batch, Shard: x.task.Shard, Now: x.now, OnBad: plan.Skip, State: x.task.State, Legacy: x.task.Legacy,
+		Batch: x.task.Batch, Shard: x.task.Shard, Now: x.now, OnBad: plan.Skip, State: x.task.State,
 		Output: tableRows{x, visit}, Node: x.states[name].read,
 		Emit:    func(row []byte) error { return next.Row(nil, row) },
 		PutNode: func(key, val []byte) { x.write(name, key, val) },

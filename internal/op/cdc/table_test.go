@@ -34,15 +34,8 @@ func TestTableOfSemanticsVersion2Continues(t *testing.T) {
 		change(debezium.OpInsert, 5, 10, "a", "1"), change(debezium.OpUpdate, 11, 12, "a", "2"),
 		change(debezium.OpInsert, 13, 20, "b", "1"), change(debezium.OpDelete, 21, 40, "b", ""),
 	}
-	x := newStore(t)
-	x.apply(false, events...)
-	if len(x.states["t.log"]) == 0 {
-		t.Error("the truncate has not passed through the log")
-	}
-	expectContinuation(t, x, events)
-
 	// The root of that tree is a leaf with these entries.
-	x = newStore(t)
+	x := newStore(t)
 	x.states["t"]["a"] = []byte("2")
 	x.convert(unhex(t, storedByVersion2), [][2][]byte{
 		{[]byte("ka"), unhex(t, "001800000a0174010000")},
@@ -80,13 +73,13 @@ func (x *store) convert(old []byte, entries [][2][]byte) {
 func expectContinuation(t *testing.T, x *store, events []Event) {
 	t.Helper()
 	for _, repeated := range events {
-		x.apply(true, repeated)
+		x.apply(repeated)
 		x.expect("map[a:2]")
 	}
-	x.apply(true, change(debezium.OpInsert, 41, 30, "b", "waited"), change(debezium.OpUpdate, 42, 50, "a", "3"))
+	x.apply(change(debezium.OpInsert, 41, 30, "b", "waited"), change(debezium.OpUpdate, 42, 50, "a", "3"))
 	x.expect("map[a:3 b:waited]")
 	for _, repeated := range events {
-		x.apply(true, repeated)
+		x.apply(repeated)
 		x.expect("map[a:3 b:waited]")
 	}
 	if len(x.warnings) > 0 {
@@ -96,11 +89,11 @@ func expectContinuation(t *testing.T, x *store, events []Event) {
 
 func TestNewLogIsAppliedWithAWarning(t *testing.T) {
 	x := newStore(t)
-	x.apply(true, change(debezium.OpTruncate, 80, 81, "", ""), change(debezium.OpInsert, 90, 91, "a", "old"))
+	x.apply(change(debezium.OpTruncate, 80, 81, "", ""), change(debezium.OpInsert, 90, 91, "a", "old"))
 	for i, row := range []string{"new", "newer"} {
 		e := change(debezium.OpUpdate, int64(1+i), int64(2+i), "a", row)
 		e.Position.Time++
-		x.apply(true, e)
+		x.apply(e)
 		x.expect("map[a:" + row + "]")
 	}
 	if len(x.warnings) != 1 || !strings.Contains(x.warnings[0].Text, "goes back") {
@@ -122,11 +115,11 @@ func TestSnapshotAfterARestoreToBeforeATruncate(t *testing.T) {
 	insert.Origin.Partition.Number, read.Origin.Partition.Number, read.Position.Snapshot = 1, 1, true
 	read.Incremental = true // as the decoder marks a row that has a commit position and no LSN
 	read.Position.Time += 10 * minute
-	x.apply(true, insert, change(debezium.OpTruncate, 900, 901, "", ""), read)
+	x.apply(insert, change(debezium.OpTruncate, 900, 901, "", ""), read)
 	x.expect("map[]")
 	x.expectWarning("rows of a snapshot are ignored")
 	read.Position.Time += 120 * minute
-	x.apply(true, read)
+	x.apply(read)
 	x.expect("map[a:restored]")
 }
 
@@ -135,7 +128,7 @@ func TestDeleteThatMatchesNoRowOfAnOverlap(t *testing.T) {
 	key := string(value.AppendKeyInt(nil, 1))
 	remove := change(debezium.OpDelete, 20, 22, key, "")
 	remove.Before = []byte("neither")
-	x.apply(true, change(debezium.OpInsert, 10, 11, key, "first"), change(debezium.OpInsert, 20, 21, key, "second"), remove)
+	x.apply(change(debezium.OpInsert, 10, 11, key, "first"), change(debezium.OpInsert, 20, 21, key, "second"), remove)
 	x.expect("map[]")
 	x.expectWarning("matches none")
 }
@@ -151,14 +144,14 @@ func TestDeferrableKeyInTwoPartitionsIsRightOrCausesAWarning(t *testing.T) {
 
 	for _, events := range [][]Event{{hold, take, free}, {hold, local, free, hold, local, free}} { // the second repeats
 		x := newStore(t)
-		x.apply(true, events...)
+		x.apply(events...)
 		if x.rows()[key] != "taker" || len(x.warnings) > 0 {
 			t.Errorf("got %v with the warnings %v", x.rows(), x.warnings)
 		}
 	}
 	for _, events := range [][]Event{{hold, free, take}, {take, hold, free}} {
 		x := newStore(t)
-		x.apply(true, events...)
+		x.apply(events...)
 		x.expectWarning("several partitions")
 	}
 }
@@ -190,8 +183,8 @@ func TestRowPassesThroughManyKeysInOneBatch(t *testing.T) {
 	events = slices.Insert(events, len(events)-1, first)
 	for cut := range events { // the keys before the cut wait from one batch to the next
 		x := newStore(t)
-		x.apply(true, events[:cut]...)
-		x.apply(true, events[cut:]...)
+		x.apply(events[:cut]...)
+		x.apply(events[cut:]...)
 		x.expect(fmt.Sprint(map[string]string{"20": string(rowOf("20", "large"))}))
 	}
 }
@@ -227,12 +220,12 @@ func TestKeyChangesOfRelease7c4376b5Continue(t *testing.T) {
 	fromA, _ := rename(10, "a", "b")
 	_, toZ := rename(12, "y", "z")
 	x := converted()
-	x.apply(true, fromA, toZ)
+	x.apply(fromA, toZ)
 	x.expect(fmt.Sprint(map[string]string{"c": string(rowOf("c", "large")), "z": string(rowOf("z", "other"))}))
 
 	x = converted()
 	x.now = at
-	x.apply(true)
+	x.apply()
 	if len(x.rejected) != 2 {
 		t.Errorf("the waiters have expired, and these events are rejected: %v", x.rejected)
 	}
@@ -246,17 +239,17 @@ func TestRowsOfASnapshotShareTheirPosition(t *testing.T) {
 		e.Position.Snapshot = true
 		snapshot = append(snapshot, e)
 	}
-	x.apply(true, snapshot...)
+	x.apply(snapshot...)
 	if len(x.states["t.positions"]) != testShards {
 		t.Errorf("%d positions are stored, want only the headers", len(x.states["t.positions"]))
 	}
 	earlier := change(debezium.OpTruncate, 10, 11, "", "")
 	earlier.Origin.Partition.Number = 1
-	x.apply(true, earlier)
+	x.apply(earlier)
 	if len(x.rows()) != 100 {
 		t.Errorf("a truncate before the snapshot has left %d rows", len(x.rows()))
 	}
-	x.apply(true, change(debezium.OpTruncate, 60, 61, "", ""))
+	x.apply(change(debezium.OpTruncate, 60, 61, "", ""))
 	x.expect("map[]")
 }
 
@@ -303,14 +296,14 @@ func TestBatchGivesTheResultOfItsEventsOneByOne(t *testing.T) {
 		r, whole, single := rand.New(rand.NewPCG(seed, 0)), newStore(t), newStore(t)
 		for round := range int64(6) {
 			events := randomEvents(r, round*6)
-			whole.apply(true, events...)
+			whole.apply(events...)
 			for _, e := range events {
-				single.apply(true, e)
+				single.apply(e)
 			}
 			whole.now += r.Int64N(20) * int64(time.Hour)
 			single.now = whole.now
-			whole.apply(true)
-			single.apply(true)
+			whole.apply()
+			single.apply()
 			slices.Sort(whole.rejected)
 			slices.Sort(single.rejected)
 			if !maps.Equal(whole.rows(), single.rows()) || !slices.Equal(whole.rejected, single.rejected) {
@@ -320,7 +313,7 @@ func TestBatchGivesTheResultOfItsEventsOneByOne(t *testing.T) {
 		}
 		for range 40 { // a waiter that expires can start another wait
 			whole.now += int64(2 * memory)
-			whole.apply(true)
+			whole.apply()
 		}
 		if n := len(whole.states["t.moves"]); n > 1 || len(whole.timers["t.log"])+len(whole.timers["t.positions"]) > 0 {
 			t.Fatalf("seed %d: %d rows of moves and the timers %v remain", seed, n, whole.timers)

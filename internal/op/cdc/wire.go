@@ -69,15 +69,7 @@ type Sender struct {
 
 // Send sends an event, which it may modify. It fails if the batch is too large.
 func (s *Sender) Send(tc *plan.TaskContext, e *Event) error {
-	e.detailed = !tc.Legacy.BasicChangeEvents
-	if !e.detailed {
-		e.Position = e.Position.Basic()
-		e.Before = nil
-		e.Unlogged = false
-		e.Unverified = false
-		e.Flattened = false
-	}
-	e.Position = positionIn(tc, e.Position)
+	e.detailed = true
 	table, log := tc.Out[s.Slot], tc.Out[s.Slot-beforeLog]
 	e.turn = turn{task: s.taskOf(tc), n: uint64(table.Len() + log.Len())}
 	if e.Op != debezium.OpTruncate && len(e.Key) > 0 {
@@ -86,8 +78,8 @@ func (s *Sender) Send(tc *plan.TaskContext, e *Event) error {
 			return err
 		}
 	}
-	beginsSnapshot := s.snapshot.begins(e) && !tc.Legacy.ForgetsSnapshots
-	beginsLane := s.beginsLane(tc, e) && !tc.Legacy.MergesServers
+	beginsSnapshot := s.snapshot.begins(e)
+	beginsLane := s.beginsLane(tc, e)
 	if e.Op != debezium.OpTruncate && !e.Flattened && !e.moves() && e.Position.IsBasic() && !beginsSnapshot && !beginsLane {
 		return nil
 	}
@@ -117,14 +109,6 @@ func mayShowAnotherTopic(b *batch.Batch, from batch.Partition) bool {
 	return joins || slices.ContainsFunc(b.Ranges, func(r batch.Range) bool {
 		return r.Partition == from && r.Start == 0 || r.Source == from.Source && r.Topic != from.Topic
 	})
-}
-
-// positionIn returns a position without its server, if a task's batch does not know servers yet.
-func positionIn(tc *plan.TaskContext, p debezium.Position) debezium.Position {
-	if tc.Legacy.MergesServers {
-		p.Log = 0
-	}
-	return p
 }
 
 // taskOf returns a number that orders the tasks of a batch.

@@ -1,7 +1,7 @@
 package custom
 
 import (
-	"github.com/tridentd/tridentd/internal/base/transient"
+	"github.com/tridentd/tridentd/internal/base/usercode"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -10,9 +10,9 @@ func (a *Aggregate) NewApplier() plan.Applier { return &applier{Aggregate: a} }
 
 type applier struct {
 	*Aggregate
-	deltas               []Delta
-	cells                [][]byte // of each of deltas
-	merged, value, spare []byte
+	deltas        []Delta
+	cells         [][]byte // of each of deltas
+	merged, value []byte
 }
 
 // Apply implements plan.Applier. The digest covers the merged cells, as for any other aggregate. After a failure it
@@ -21,11 +21,11 @@ func (a *applier) Apply(c *plan.KeyContext, old, deltas []byte) (value, digested
 	if err := a.read(deltas); err != nil {
 		return nil, nil, err
 	}
-	cells, err := a.merge(c.Legacy.RejectsCombinedValues)
+	cells, err := a.merge()
 	if err == nil {
 		a.value, err = a.Update(a.value[:0], old, cells)
 	}
-	if !Failed(err) || transient.Is(err) {
+	if !Failed(err) || usercode.IsTransient(err) {
 		return a.value, cells, a.Stop(c.Key, err)
 	}
 	from := 0
@@ -57,18 +57,13 @@ func (a *applier) read(deltas []byte) error {
 	}
 }
 
-// merge returns the merged cells of the deltas. Old batches merge in pairs, and so encode each intermediate result.
-func (a *applier) merge(inPairs bool) (cells []byte, err error) {
-	if len(a.cells) > 1 && !inPairs {
-		a.merged, err = a.MergeAll(a.merged[:0], a.cells)
-		return a.merged, err
+// merge returns the merged cells of the deltas.
+func (a *applier) merge() (cells []byte, err error) {
+	if len(a.cells) == 1 {
+		return a.cells[0], nil
 	}
-	cells = a.cells[0]
-	for i := 1; i < len(a.cells) && err == nil; i++ {
-		cells, err = a.Merge(a.spare[:0], cells, a.cells[i])
-		a.merged, a.spare = cells, a.merged
-	}
-	return cells, err
+	a.merged, err = a.MergeAll(a.merged[:0], a.cells)
+	return a.merged, err
 }
 
 // applyRange applies a range of the deltas to old, without their bad values. It returns nil if all values are bad.
@@ -83,12 +78,10 @@ func (a *applier) applyRange(c *plan.KeyContext, old []byte, from, to int) (valu
 		})
 		return value, err
 	}
-	if !c.Legacy.RejectsCombinedValues {
-		c.Meter.Examine(to - from)
-		value, err = a.UpdateAll(nil, old, a.cells[from:to])
-		if !Failed(err) || transient.Is(err) {
-			return value, a.Stop(c.Key, err)
-		}
+	c.Meter.Examine(to - from)
+	value, err = a.UpdateAll(nil, old, a.cells[from:to])
+	if !Failed(err) || usercode.IsTransient(err) {
+		return value, a.Stop(c.Key, err)
 	}
 	middle := (from + to) / 2
 	first, err := a.applyRange(c, old, from, middle)

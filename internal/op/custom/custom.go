@@ -16,7 +16,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/transient"
+	"github.com/tridentd/tridentd/internal/base/usercode"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
@@ -63,7 +63,7 @@ func (a *Aggregate) Sift(c *plan.KeyContext, d Delta, apply func(Delta) error) (
 	if !Failed(failure) && !errors.Is(failure, ErrHalve) {
 		return failure == nil, failure
 	}
-	if transient.Is(failure) {
+	if usercode.IsTransient(failure) {
 		return false, a.reject(c, d, failure)
 	}
 	c.Meter.Examine(d.values)
@@ -80,7 +80,7 @@ func (a *Aggregate) Sift(c *plan.KeyContext, d Delta, apply func(Delta) error) (
 }
 
 func (a *Aggregate) reject(c *plan.KeyContext, d Delta, failure error) error {
-	if d.values > 1 && a.Combines && !c.Legacy.RejectsCombinedValues {
+	if d.values > 1 && a.Combines {
 		return a.Stop(c.Key, failure) // the batch runs again with single values
 	}
 	cause := causeOf(failure)
@@ -107,7 +107,7 @@ func (a *Aggregate) Stop(key []byte, err error) error {
 		return err
 	}
 	cause := withKey(key, causeOf(err))
-	if transient.Is(err) {
+	if usercode.IsTransient(err) {
 		return batch.NewError(batch.Transient, batch.CodeUserError, a.Step, cause, "")
 	}
 	return batch.NewError(batch.Permanent, batch.CodeUserError, a.Step, cause, batch.RemedyOf(err))
@@ -119,7 +119,7 @@ func Reject(c *plan.KeyContext, row plan.Rejected, cause error) error {
 	isSkipped := row.From != nil && slices.Contains(c.Skipped, txstate.Location(*row.From))
 	var stop *batch.Error
 	switch {
-	case transient.Is(cause):
+	case usercode.IsTransient(cause):
 		stop = batch.NewError(batch.Transient, batch.CodeUserError, row.Step, withKey(c.Key, cause), "")
 	case c.StepPolicies.Of(plan.RejectBad, row.Step, c.OnBad) == plan.Stop && !isSkipped:
 		stop = batch.NewError(batch.Permanent, batch.CodeBadRecord, row.Step, withKey(c.Key, cause),

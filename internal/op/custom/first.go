@@ -1,7 +1,7 @@
 package custom
 
 import (
-	"github.com/tridentd/tridentd/internal/base/transient"
+	"github.com/tridentd/tridentd/internal/base/usercode"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -18,19 +18,19 @@ const (
 )
 
 // ChecksStart reports whether RejectBadStart can reject any of n deltas.
-func (a *Aggregate) ChecksStart(c *plan.KeyContext, n int) bool {
-	return a.Combines && n > minGood && !c.Legacy.RejectsCombinedValues
+func (a *Aggregate) ChecksStart(n int) bool {
+	return a.Combines && n > minGood
 }
 
 // RejectBadStart rejects the first of the deltas that would create one row, if the others show that it is bad.
 func (a *Aggregate) RejectBadStart(c *plan.KeyContext, deltas []Delta) (rejected bool, err error) {
-	if !a.ChecksStart(c, len(deltas)) {
+	if !a.ChecksStart(len(deltas)) {
 		return false, nil
 	}
 	var failure error
 	fails := func(left, right Delta) bool {
 		_, failure = a.Merge(nil, left.Cells, right.Cells)
-		if transient.Is(failure) {
+		if usercode.IsTransient(failure) {
 			err = a.Stop(c.Key, failure)
 		}
 		return Failed(failure)

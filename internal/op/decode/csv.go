@@ -130,16 +130,11 @@ func (d *csvDecoder) droppedBySink(columns []string) error {
 			optionalColumns(unknown...)))
 }
 
-// initial reports whether the batch has the initial semantics, which read cells only as they are written.
-func (d *csvDecoder) initial() bool {
-	return d.task != nil && d.task.Context.Legacy.LiteralCSV
-}
-
 func (d *csvDecoder) Decode(r *batch.Record, i int) error {
 	if r.Value == nil {
 		return ErrNull
 	}
-	if d.dropped != nil && !d.initial() {
+	if d.dropped != nil {
 		return d.dropped
 	}
 	dialect := csvscan.DialectOf(r)
@@ -206,8 +201,6 @@ func (d *csvDecoder) set(c *vec.Column, i, at int, dialect csvscan.Dialect) erro
 	cell, kind := d.texts[at], cellKind(c.Type.Kind)
 	if kind == csvscan.Text {
 		d.noteIfEmpty(at)
-	}
-	if kind == csvscan.Text || dialect == (csvscan.Dialect{}) && d.initial() {
 		return SetText(c, i, cell)
 	}
 	if len(cell) > 0 && dialect.Literal(kind) && SetText(c, i, cell) == nil {

@@ -72,15 +72,6 @@ func New(f *catalog.Format, fields []catalog.Target, mem *vec.Arena, task *Task)
 	panic(fmt.Sprintf("decode: unknown encoding %d", f.Encoding))
 }
 
-// WithoutSQL returns a copy of some fields without their SQL types.
-func WithoutSQL(fields []catalog.Target) []catalog.Target {
-	fields = slices.Clone(fields)
-	for i := range fields {
-		fields[i].SQL = nil
-	}
-	return fields
-}
-
 // plainDecoder is for values that are a single field, which a Property fills.
 type plainDecoder struct{}
 

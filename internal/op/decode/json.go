@@ -9,6 +9,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/timefmt"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
@@ -227,7 +229,10 @@ func (o *jsonObject) setNull(i int) {
 func (d *jsonDecoder) other(doc []byte, i int, refused error) error {
 	null := doc == nil
 	if !null {
-		if !json.Valid(doc) || !utf8.Valid(doc) || firstByte(doc) == '{' {
+		if !utf8.Valid(doc) {
+			return phrase.WithRemedy(refused, remedy.NameEncoding)
+		}
+		if !json.Valid(doc) || firstByte(doc) == '{' {
 			return refused
 		}
 		null = firstByte(doc) == 'n'

@@ -115,7 +115,7 @@ func (o *Operator) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ []
 	return o.val, !o.Last || o.TTL > 0, c.Emit(row)
 }
 
-// ExpiringByRows implements ttl.Correctable. With Last, each row replaces the one before it anyway.
+// ExpiringByRows implements ttl.ByClock. With Last, each row replaces the one before it anyway.
 func (o *Operator) ExpiringByRows() plan.Operator {
 	if o.Last || o.TTL == 0 {
 		return nil

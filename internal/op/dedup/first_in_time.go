@@ -24,7 +24,7 @@ func (o *firstInTime) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_
 	p := &o.passed
 	// The watermark that releases a waiting row can also be beyond the row that it repeats. That one is then forgotten
 	// only after the batch.
-	forgetsLast := !c.Legacy.DedupsByLatestTime && slices.ContainsFunc(deltas, hasWaited)
+	forgetsLast := slices.ContainsFunc(deltas, hasWaited)
 	watermark := c.Now
 	if forgetsLast {
 		watermark = math.MinInt64
@@ -41,10 +41,6 @@ func (o *firstInTime) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_
 			continue
 		}
 		row := passedRow{at: d.at, expires: opstate.Plus(d.at, o.TTL), forgotten: opstate.Plus(max(d.at, c.Now), o.TTL)}
-		if c.Legacy.DedupsByLatestTime {
-			row.at = unknownTime
-			p.clear()
-		}
 		p.add(row)
 		if err := c.Emit(d.row); err != nil {
 			return nil, false, err

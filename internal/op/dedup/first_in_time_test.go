@@ -11,7 +11,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/index"
 	"github.com/tridentd/tridentd/internal/op/optest"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 const (
@@ -40,11 +39,9 @@ func emitted(times ...int64) (out []string) {
 }
 
 // call gives an operator a key with a value that needs no index.
-func call(t *testing.T, op plan.Operator, version txstate.Semantics, old []byte, now int64, times ...int64) (
-	val []byte, passed int,
-) {
+func call(t *testing.T, op plan.Operator, old []byte, now int64, times ...int64) (val []byte, passed int) {
 	t.Helper()
-	c := &plan.KeyContext{Legacy: plan.LegacyOf(version), Now: now, Index: new(index.Index)}
+	c := &plan.KeyContext{Now: now, Index: new(index.Index)}
 	c.Emit = func([]byte) error {
 		passed++
 		return nil
@@ -62,7 +59,7 @@ func TestRowsPassAsInAListOfAllTimes(t *testing.T) {
 	usedIndex := false
 	for seed := range uint64(60) {
 		rng := rand.New(rand.NewPCG(seed, 0))
-		k := optest.NewKey(t, withTTL(ttl), txstate.CurrentSemantics)
+		k := optest.NewKey(t, withTTL(ttl))
 		spread := []int64{4, 20, 2000}[seed%3]
 		now := noon
 		var list []remembered
@@ -95,7 +92,7 @@ func TestRowsPassAsInAListOfAllTimes(t *testing.T) {
 
 func TestTheCostOfARowDoesNotGrowWithTheTimesOfItsKey(t *testing.T) {
 	for name, step := range map[string]int64{"ascending": second, "descending": -second} {
-		k := optest.NewKey(t, withTTL(second), txstate.CurrentSemantics)
+		k := optest.NewKey(t, withTTL(second))
 		var moved [4]int // in each quarter of the run
 		for n := range int64(80) {
 			var times []int64
@@ -112,7 +109,7 @@ func TestTheCostOfARowDoesNotGrowWithTheTimesOfItsKey(t *testing.T) {
 
 // Late rows come first in time but are forgotten last. They must not keep the others from being removed.
 func TestAKeyThatNeverExpiresStaysSmall(t *testing.T) {
-	k := optest.NewKey(t, withTTL(2*second), txstate.CurrentSemantics)
+	k := optest.NewKey(t, withTTL(2*second))
 	for n := range int64(500) {
 		now := noon + n*second
 		k.Run(now, rowsAt(now, noon-hour-2*n*second))
@@ -123,7 +120,7 @@ func TestAKeyThatNeverExpiresStaysSmall(t *testing.T) {
 }
 
 func TestOneTimeTakesLittleMoreSpaceThanAVarint(t *testing.T) {
-	val, _ := call(t, withTTL(24*hour), txstate.CurrentSemantics, nil, noon, noon+1, noon+2)
+	val, _ := call(t, withTTL(24*hour), nil, noon, noon+1, noon+2)
 	if want := len(binary.AppendVarint(nil, noon)) + 3; len(val) > want {
 		t.Errorf("the value has %d bytes, want %d", len(val), want)
 	}
@@ -131,24 +128,20 @@ func TestOneTimeTakesLittleMoreSpaceThanAVarint(t *testing.T) {
 
 func TestValuesOfEarlierVersionsDropAllRowsBeforeTheirExpiry(t *testing.T) {
 	for name, c := range map[string]struct {
-		now  int64
-		want []byte
+		now    int64
+		stored []byte // by version 8, after rows at noon and five hours before
 	}{
 		"on time": {noon - 9*hour, binary.AppendVarint(nil, noon+hour)},
 		"late":    {noon + 2*hour, binary.AppendVarint(binary.AppendVarint(nil, noon+3*hour), noon+hour)},
 	} {
 		op := withTTL(hour)
-		old, _ := call(t, op, txstate.Semantics8, nil, c.now, noon-5*hour, noon)
-		if !slices.Equal(old, c.want) {
-			t.Errorf("%s: version 8 stores %x, want %x", name, old, c.want)
-		}
 		// The value no longer shows that the first of these has passed.
 		retries := []int64{noon - 5*hour, noon, noon + hour - 1}
-		val, passed := call(t, op, txstate.CurrentSemantics, old, c.now, append(retries, noon+5*hour, noon+hour)...)
+		val, passed := call(t, op, c.stored, c.now, append(retries, noon+5*hour, noon+hour)...)
 		if passed != 2 {
 			t.Errorf("%s: %d rows pass, want 2", name, passed)
 		}
-		if _, passed := call(t, op, txstate.CurrentSemantics, val, c.now, append(retries, noon+hour)...); passed > 0 {
+		if _, passed := call(t, op, val, c.now, append(retries, noon+hour)...); passed > 0 {
 			t.Errorf("%s: %d retries pass in the next batch", name, passed)
 		}
 	}
@@ -159,13 +152,13 @@ func TestAnEditOfTheTTLKeepsTheTimeOfARow(t *testing.T) {
 	const now = noon - 100*hour
 	ttls := []int64{second / 2, 40 * minute, hour, hour + 1, 70 * minute, 24 * hour}
 	for _, was := range ttls {
-		stored, _ := call(t, withTTL(was), txstate.CurrentSemantics, nil, now, noon)
+		stored, _ := call(t, withTTL(was), nil, now, noon)
 		for _, is := range ttls {
 			op := withTTL(is)
-			savedAgain, _ := call(t, op, txstate.CurrentSemantics, stored, now, noon)
+			savedAgain, _ := call(t, op, stored, now, noon)
 			for at, want := range map[int64]int{noon - is: 1, noon - is + 1: 0, noon + was - 1: 0, noon + was: 1} {
 				for _, old := range [][]byte{stored, savedAgain} {
-					if _, passed := call(t, op, txstate.CurrentSemantics, old, now, at); passed != want {
+					if _, passed := call(t, op, old, now, at); passed != want {
 						t.Errorf("from %s to %s: %d rows pass at a distance of %s, want %d",
 							time.Duration(was), time.Duration(is), passed, time.Duration(at-noon), want)
 					}
@@ -178,10 +171,10 @@ func TestAnEditOfTheTTLKeepsTheTimeOfARow(t *testing.T) {
 func TestARetryIsDroppedAfterAnEditOfTheTTL(t *testing.T) {
 	const now = noon - 100*hour
 	for _, times := range [][]int64{{noon}, {noon, noon + 50*hour}} {
-		old, _ := call(t, withTTL(24*hour), txstate.CurrentSemantics, nil, now, times...)
+		old, _ := call(t, withTTL(24*hour), nil, now, times...)
 		for ttl := hour; ttl < 100*hour; ttl += hour {
 			op := withTTL(ttl)
-			if _, passed := call(t, op, txstate.CurrentSemantics, old, now, times...); passed > 0 {
+			if _, passed := call(t, op, old, now, times...); passed > 0 {
 				t.Errorf("with a TTL of %s, %d retries pass", time.Duration(ttl), passed)
 			}
 			if got, want := op.Wake(old), times[len(times)-1]+24*hour; got != want {

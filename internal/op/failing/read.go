@@ -5,7 +5,6 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
-	"github.com/tridentd/tridentd/internal/base/humanize"
 	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
@@ -29,7 +28,7 @@ func (e *Error) Error() string {
 		text = e.Where + ": " + text
 	}
 	if e.Rows > 1 {
-		text += "; " + humanize.Count(e.Rows-1, "more row fails", "more rows fail")
+		text += "; " + phrase.Count(e.Rows-1, "more row fails", "more rows fail")
 	}
 	return text
 }

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/mem"
-	"github.com/tridentd/tridentd/internal/base/protobytes"
 	"github.com/tridentd/tridentd/internal/base/shape"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/format/protostore"
@@ -44,13 +43,6 @@ func Of(t reflect.Type, e Encoding) (*Type, error) {
 		return typ, typ.describeWire()
 	}
 	return typ, typ.describeRow()
-}
-
-// ReadWith makes Decode follow a reading.
-func (t *Type) ReadWith(r *value.Reading) {
-	if t.row != nil {
-		t.decode = t.row.With(r).DecodeInto
-	}
 }
 
 // NameColumn names the column of a Row whose type is not a struct with fields of its own.
@@ -274,7 +266,7 @@ func oneWayOf(f *value.JSONForm) shape.OneWay {
 // jsonLeaf returns nil for a type that a JSON column encodes part by part.
 func jsonLeaf(f *value.JSONForm) *shape.Shape {
 	switch {
-	case protobytes.IsMessage(f.Type):
+	case value.IsProtoMessage(f.Type):
 		return protostore.ShapeOf(f.Type)
 	case f.Opaque:
 		s := opaqueJSON()

@@ -38,6 +38,9 @@ type Interval struct {
 	// depend on batch boundaries.
 	ConditionCanFail bool `edit:"-"`
 
+	// inOneValue turns the maps off. Tests compare them with this layout.
+	inOneValue bool
+
 	condition Condition
 	kept      []joinRow // the rows that were waiting before the batch
 	fresh     []joinRow // the rows that the batch brings
@@ -194,7 +197,7 @@ func (o *Interval) key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]
 		o.fresh[i] = joinRow{side: side, time: time, wire: r.Rest()}
 	}
 	sortRows(o.fresh)
-	if inMaps(old) || len(old) > maxJoinValue && opstate.MayUseNodes(c) {
+	if inMaps(old) || len(old) > maxJoinValue && !o.inOneValue {
 		return o.keyInMaps(c, key, old)
 	}
 	if err := o.load(old); err != nil {
@@ -222,7 +225,7 @@ func (o *Interval) process(c *plan.KeyContext, drop func(*joinRow)) (waiting []j
 	}
 	all := o.merge()
 	waiting = all[:0]
-	needsEveryPair := o.Pairs || o.ConditionCanFail && !c.Legacy.DropsMatchedRows
+	needsEveryPair := o.Pairs || o.ConditionCanFail
 	lastSide, lastTime := -1, int64(0)
 	for i := range all {
 		r := &all[i]

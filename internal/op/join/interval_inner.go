@@ -35,7 +35,7 @@ func (o innerJoin) BeginShard(c *plan.KeyContext, load plan.ShardLoad) (timer []
 // limit returns how many segments the shard may have, or 0 if the batch adds none.
 func (o innerJoin) limit(c *plan.KeyContext, load plan.ShardLoad) int {
 	switch {
-	case c.Legacy.OneRowPerKey || load.Deltas < minSegmentRows:
+	case load.Deltas < minSegmentRows:
 		return 0
 	case c.Now == txstate.NoTime:
 		return blindSegments

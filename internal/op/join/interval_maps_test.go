@@ -10,7 +10,6 @@ import (
 
 	"github.com/tridentd/tridentd/internal/op/optest"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/txstate"
 	"github.com/tridentd/tridentd/window"
 )
 
@@ -36,7 +35,12 @@ func TestJoinInMapsGivesTheSameResults(t *testing.T) {
 				}
 				return deltas
 			}
-			if !optest.CompareLayouts(t, func() plan.Operator { return new(op) }, rng, next) {
+			layout := func(inOneValue bool) plan.Operator {
+				own := op
+				own.inOneValue = inOneValue
+				return &own
+			}
+			if !optest.CompareLayouts(t, layout, rng, next) {
 				t.Errorf("kind %d, mode %d: the rows never moved into maps", i, m)
 			}
 		}
@@ -59,7 +63,7 @@ func TestPairsFromMapsOutliveTheirKey(t *testing.T) {
 	op := &Interval{Within: 1000, Pairs: true}
 	var got, want [][]byte
 	for _, name := range []string{"a", "b", "c"} {
-		key := optest.NewKey(t, op, txstate.CurrentSemantics)
+		key := optest.NewKey(t, op)
 		key.Pairs.Emit = func(left, _ []byte, _ int64) error {
 			got = append(got, left)
 			return nil

@@ -13,7 +13,6 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/index"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/txstate"
 	"github.com/tridentd/tridentd/window"
 )
 
@@ -172,16 +171,12 @@ func TestAConditionThatCanFailSeesTheSamePairsInAnyBatches(t *testing.T) {
 	second := AppendDelta(nil, 1, 12, []byte("second"))
 	for name, c := range map[string]struct {
 		batches [][][]byte
-		legacy  plan.Legacy
 		safe    bool
 		want    []string
 	}{
 		"cannot fail": {batches: [][][]byte{{left, first}, {second}}, safe: true, want: []string{"first"}},
 		"one batch":   {batches: [][][]byte{{left, first, second}}, want: []string{"first", "second"}},
 		"two batches": {batches: [][][]byte{{left, first}, {second}}, want: []string{"first", "second"}},
-		"semantics 7": {
-			batches: [][][]byte{{left, first}, {second}}, legacy: plan.LegacyOf(txstate.Semantics7), want: []string{"first"},
-		},
 	} {
 		var tested []string
 		op := Interval{Within: 5, Alone: [2]bool{true, false}, ConditionCanFail: !c.safe}
@@ -191,7 +186,7 @@ func TestAConditionThatCanFailSeesTheSamePairsInAnyBatches(t *testing.T) {
 		}
 		var kept []byte
 		for _, deltas := range c.batches {
-			val, _, err := op.Key(&plan.KeyContext{Index: new(index.Index), Legacy: c.legacy}, nil, kept, deltas)
+			val, _, err := op.Key(&plan.KeyContext{Index: new(index.Index)}, nil, kept, deltas)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -15,24 +15,22 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
-	"github.com/tridentd/tridentd/txstate"
 	"github.com/tridentd/tridentd/window"
 )
 
 // joinShard runs an inner join on one of four shards, as the executor does.
 type joinShard struct {
 	op            plan.Segmenting
-	semantics     txstate.Semantics
 	values, nodes map[string][]byte
 	indexed       indextest.Store
 	wake          int64
 }
 
-func newJoinShard(op Interval, semantics txstate.Semantics) *joinShard {
+func newJoinShard(op Interval) *joinShard {
 	e := plan.NewExchange("j", nil)
 	InstallInterval(e, state.Schema{Key: make([]state.Column, 1)}, op)
 	return &joinShard{
-		op: e.NewOperator().(plan.Segmenting), semantics: semantics, wake: plan.NoWake,
+		op: e.NewOperator().(plan.Segmenting), wake: plan.NoWake,
 		values: map[string][]byte{}, nodes: map[string][]byte{},
 	}
 }
@@ -54,7 +52,7 @@ func (s *joinShard) run(now, horizon int64, deltas map[string][][]byte) (out []s
 		return nil, nil
 	}
 	c := &plan.KeyContext{
-		Legacy: plan.LegacyOf(s.semantics), Shard: 3, Now: now, Index: s.indexed.Index(),
+		Shard: 3, Now: now, Index: s.indexed.Index(),
 		Emit:    func(row []byte) error { out = append(out, string(row)); return nil },
 		Node:    func(key []byte) ([]byte, bool, error) { b, ok := s.nodes[string(key)]; return b, ok, nil },
 		PutNode: func(key, b []byte) { written[string(key)] = bytes.Clone(b) },
@@ -90,14 +88,14 @@ func (s *joinShard) segmentKeys() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.nodes)), func(key string) bool { return !strings.Contains(key, "segments") })
 }
 
-// The initial semantics keep one value for each key, which TestJoinAgainstModel checks.
+// A join whose horizon is in the past makes no segments. TestJoinAgainstModel checks that layout.
 func TestSegmentsGiveTheSameResults(t *testing.T) {
 	long := strings.Repeat("x", 20<<10)
 	for m, op := range []Interval{
 		{Within: 30}, {Between: &Bounds{-10, 60}}, {Between: &Bounds{20, 25}}, {Window: new(window.Tumbling(50 * time.Nanosecond))},
 	} {
 		op.Pairs = true
-		flat, packed := newJoinShard(op, txstate.SemanticsInitial), newJoinShard(op, txstate.CurrentSemantics)
+		flat, packed := newJoinShard(op), newJoinShard(op)
 		rng := rand.New(rand.NewPCG(1, uint64(m)))
 		var now int64
 		most, pairs := 0, 0
@@ -116,7 +114,7 @@ func TestSegmentsGiveTheSameResults(t *testing.T) {
 				key, row := fmt.Sprint(rng.IntN(80)), strings.Repeat("r", rng.IntN(3))
 				deltas[key] = append(deltas[key], AppendDelta(nil, rng.IntN(2), now+rng.Int64N(300), []byte(row)))
 			}
-			want, _ := flat.run(now, horizon, deltas)
+			want, _ := flat.run(now, now-1000, deltas)
 			if got, err := packed.run(now, horizon, deltas); err != nil || !slices.Equal(got, want) {
 				t.Fatalf("mode %d, batch %d: %d pairs differ from the %d of single values: %v", m, n, len(got), len(want), err)
 			}
@@ -130,7 +128,7 @@ func TestSegmentsGiveTheSameResults(t *testing.T) {
 			}
 		}
 		if len(flat.nodes) > 0 || most < maxSegments-1 || most > maxSegments || pairs == 0 {
-			t.Errorf("mode %d: %d nodes under the initial semantics, up to %d segments, %d pairs", m, len(flat.nodes), most, pairs)
+			t.Errorf("mode %d: %d nodes without segments, up to %d segments, %d pairs", m, len(flat.nodes), most, pairs)
 		}
 		if len(packed.values)+len(packed.nodes) > 0 || packed.wake != plan.NoWake {
 			t.Errorf("mode %d: %d values, %d nodes and a timer at %d are left", m, len(packed.values), len(packed.nodes), packed.wake)
@@ -140,7 +138,7 @@ func TestSegmentsGiveTheSameResults(t *testing.T) {
 
 // Release 5435f998 let a small batch extend a segment, which then has several entries for a key.
 func TestExtendedSegmentsAreRead(t *testing.T) {
-	s := newJoinShard(Interval{Within: 200, Pairs: true}, txstate.CurrentSemantics)
+	s := newJoinShard(Interval{Within: 200, Pairs: true})
 	const key, zeros = "\x02 segments\x00\x01\t\x80\x00\x00\x00\x00\x00\x00", "\x00\x00\x00\x00\x00\x00\x00"
 	s.wake, s.nodes = 207, map[string][]byte{
 		key + "\x00": []byte("\x00\x00\n\f"),
@@ -166,7 +164,7 @@ func TestCorruptSegmentsAreRefused(t *testing.T) {
 		return map[string][][]byte{"k": slices.Repeat([][]byte{AppendDelta(nil, side, 5, []byte("row"))}, minSegmentRows)}
 	}
 	for row := range 3 { // the directory, the index, the entries
-		s := newJoinShard(Interval{Within: 10, Pairs: true}, txstate.CurrentSemantics)
+		s := newJoinShard(Interval{Within: 10, Pairs: true})
 		if _, err := s.run(0, 100, batchOf(0)); err != nil {
 			t.Fatal(err)
 		}

@@ -286,11 +286,8 @@ func (o *Unbounded) insertAll(s int) error {
 	return nil
 }
 
-// keepsOrder reports whether the appended rows of a side are stored in their order of arrival. Before semantics version 3
-// that order was kept only by an AppendOnly join, and a replay must leave the same order as the conversion of the store.
-func (o *Unbounded) keepsOrder(s int) bool {
-	return !o.stamped() && !o.countsPairs(s) && (o.AppendOnly || !o.c.Legacy.SortsJoinRows)
-}
+// keepsOrder reports whether the appended rows of a side are stored in their order of arrival.
+func (o *Unbounded) keepsOrder(s int) bool { return !o.stamped() && !o.countsPairs(s) }
 
 // emitResults emits or retracts the results that a changed row is part of, given the other side as it is now.
 func (o *Unbounded) emitResults(s int, row copies, deleted bool) error {

@@ -3,9 +3,8 @@ package keyedwindow
 import (
 	"math"
 
-	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/op/longlist"
-	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -36,7 +35,7 @@ func (v *content) add(delta []byte) {
 // settle merges the parts into the cells.
 func (v *content) settle(a *Aggregate) (err error) {
 	if v.parts != nil {
-		v.cells, err = agg.MergeAll(a.Merge, v.parts)
+		v.cells, err = aggcell.MergeAll(a.Merge, v.parts)
 		v.parts = nil
 	}
 	return err
@@ -79,7 +78,7 @@ func (k *chunker) cut(v *content, least int) error {
 	if len(v.cells) < least {
 		return nil
 	}
-	lists, rest, err := agg.CutLists(v.cells)
+	lists, rest, err := aggcell.CutLists(v.cells)
 	if err != nil || len(lists) < least {
 		return err
 	}
@@ -156,7 +155,7 @@ func (k *chunker) arrange(a *Aggregate, v *content, closes bool) (err error) {
 			k.c.PutNode(longlist.Key(k.key, id), nil)
 		}
 		v.chunks = nil
-	case !closes && a.Lists && opstate.MayUseNodes(k.c):
+	case !closes && a.Lists:
 		err = k.cut(v, chunkBytes)
 	}
 	return err

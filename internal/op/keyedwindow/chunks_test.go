@@ -6,20 +6,19 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/longlist"
 	"github.com/tridentd/tridentd/internal/op/optest"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/txstate"
 )
 
-var collecting = Aggregate{Merge: agg.Merge, Update: MergeInto(agg.Merge), Lists: true}
+var collecting = Aggregate{Merge: aggcell.Merge, Update: MergeInto(aggcell.Merge), Lists: true}
 
 // largeCells returns a delta with a list of one value of 1,000 bytes, and a float sum.
 func largeCells(rng *rand.Rand) []byte {
 	text := value.StringOf(strings.Repeat(string(rune('a'+rng.IntN(26))), 1000))
-	return agg.AppendSumFloat(agg.AppendCollect(nil, []value.Value{text}), rng.ExpFloat64(), 1)
+	return aggcell.AppendSumFloat(aggcell.AppendCollect(nil, []value.Value{text}), rng.ExpFloat64(), 1)
 }
 
 func TestSnapshotsLookForChunksInTheOperatorsState(t *testing.T) {
@@ -32,7 +31,9 @@ func TestSnapshotsLookForChunksInTheOperatorsState(t *testing.T) {
 func TestSessionsInChunksEmitTheSame(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	op := Session{Aggregate: collecting, Gap: 10, Emit: plan.EmitUpdates | plan.EmitCloses}
-	flat, chunked := optest.NewKey(t, new(op), txstate.SemanticsInitial), optest.NewKey(t, new(op), txstate.CurrentSemantics)
+	chunked := optest.NewKey(t, new(op))
+	op.Lists = false
+	flat := optest.NewKey(t, new(op))
 	emitted := func(out []string) []string {
 		return slices.DeleteFunc(out, func(s string) bool { return !strings.HasPrefix(s, "emit ") })
 	}
@@ -49,7 +50,7 @@ func TestSessionsInChunksEmitTheSame(t *testing.T) {
 			t.Fatalf("batch %d: %d rows differ from the %d without chunks", n, len(got), len(want))
 		}
 		if len(flat.Nodes) > 0 || n > 0 && (len(chunked.Nodes) == 0) != (times == nil) {
-			t.Fatalf("batch %d leaves %d chunks, and %d under the initial semantics", n, len(chunked.Nodes), len(flat.Nodes))
+			t.Fatalf("batch %d leaves %d chunks, and %d without lists", n, len(chunked.Nodes), len(flat.Nodes))
 		}
 	}
 }
@@ -60,13 +61,13 @@ func TestTheRowOfACountWindowBecomesWholeWhenItsSizeChanges(t *testing.T) {
 	for range 20 {
 		deltas = append(deltas, largeCells(rng))
 	}
-	k := optest.NewKey(t, &Count{Aggregate: collecting, N: 100, Every: 100}, txstate.CurrentSemantics)
+	k := optest.NewKey(t, &Count{Aggregate: collecting, N: 100, Every: 100})
 	k.Run(0, deltas)
 	if len(k.Nodes) == 0 {
 		t.Fatal("there is no chunk")
 	}
 	k.Op = &Count{Aggregate: collecting, N: 21, Every: 21}
-	whole, err := agg.MergeAll(agg.Merge, deltas)
+	whole, err := aggcell.MergeAll(aggcell.Merge, deltas)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,7 +1,7 @@
 package keyedwindow
 
 import (
-	"github.com/tridentd/tridentd/internal/base/transient"
+	"github.com/tridentd/tridentd/internal/base/usercode"
 	"github.com/tridentd/tridentd/internal/op/custom"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -44,7 +44,7 @@ func (o *Session) placeCustom(c *plan.KeyContext, old []byte, deltas [][]byte) e
 			err = o.evaluate(&o.open[i])
 		}
 	}
-	if custom.Failed(err) && !transient.Is(err) {
+	if custom.Failed(err) && !usercode.IsTransient(err) {
 		return o.place(c, old, deltas, func(d Delta) error { return o.takeOrReject(c, d) })
 	}
 	return o.Custom.Stop(c.Key, err)

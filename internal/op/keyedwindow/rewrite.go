@@ -3,7 +3,7 @@ package keyedwindow
 import (
 	"slices"
 
-	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/op/longlist"
 	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -39,7 +39,7 @@ func Rewrite(o Rewriter, cells, lists plan.RewriteValue) plan.RewriteRow {
 
 func (v *content) rewrite(cells plan.RewriteValue) (err error) {
 	v.cells, err = cells(v.cells)
-	if !agg.HasLists(v.cells) {
+	if !aggcell.HasLists(v.cells) {
 		v.chunks = nil
 	}
 	return err

@@ -17,7 +17,7 @@ type Aggregate struct {
 	Merge func(dst, a, b []byte) ([]byte, error)
 	// Update appends the value of a window whose value was old (nil: it had none), after delta.
 	Update func(dst, old, delta []byte) ([]byte, error)
-	// Lists says that the cells have a list of collect, and that both functions are agg.Merge.
+	// Lists says that the cells have a list of collect, and that both functions are aggcell.Merge.
 	Lists bool
 	// Custom is set for a user's aggregate. Tasks then send a custom.Delta in the place of cells.
 	Custom *custom.Aggregate

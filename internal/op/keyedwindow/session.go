@@ -33,6 +33,9 @@ type Session struct {
 	// UniqueStarts makes a value late that would extend an open session back to the start of a closed one, or beyond it.
 	UniqueStarts bool `edit:"-"`
 
+	// inOneValue turns the maps of sessions off. Tests compare them with this layout.
+	inOneValue bool
+
 	open    []session // of indexed sessions, only those that the batch needs
 	indexed indexedSessions
 	byEnd   opstate.Map // the indexed sessions

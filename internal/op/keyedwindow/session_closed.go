@@ -16,7 +16,7 @@ const maxClosedSessions = 256
 
 // mayStartAt reports whether a value whose own session has ended may become the first of an open one.
 func (o *Session) mayStartAt(c *plan.KeyContext, t int64) bool {
-	if !o.UniqueStarts || c.Legacy.RepeatsSessionStarts {
+	if !o.UniqueStarts {
 		return true
 	}
 	if opstate.Plus(o.alone(t), o.Retention) <= c.Now { // a session that has started there may be forgotten
@@ -43,7 +43,7 @@ func (o *Session) expire(c *plan.KeyContext, key []byte) error {
 		return cmp.Or(cmp.Compare(a.end, b.end), cmp.Compare(a.start, b.start))
 	})
 	o.closed = slices.Compact(o.closed)
-	if o.root != nil || len(o.closed) > maxClosedSessions && opstate.MayUseNodes(c) {
+	if o.root != nil || len(o.closed) > maxClosedSessions && !o.inOneValue {
 		return o.expireInMap(c, key)
 	}
 	for len(o.closed) > 0 && o.expires(c, key, o.closed[0]) {

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/internal/op/optest"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 func TestALateValueCannotRepeatTheStartOfAClosedSession(t *testing.T) {
@@ -17,20 +16,18 @@ func TestALateValueCannotRepeatTheStartOfAClosedSession(t *testing.T) {
 	// The times are relative to the start of the last closed session. The watermark is at 12, and a session is open from 5.
 	for name, c := range map[string]struct {
 		at, retention int64
-		semantics     txstate.Semantics
 		isLate        bool
 	}{
-		"at its start":               {0, forever, txstate.CurrentSemantics, true},
-		"before its start":           {-1, forever, txstate.CurrentSemantics, true},
-		"after its start":            {1, forever, txstate.CurrentSemantics, false},
-		"at a forgotten start":       {0, 2, txstate.CurrentSemantics, true},
-		"after a forgotten start":    {1, 2, txstate.CurrentSemantics, false},
-		"at its start, in version 8": {0, forever, txstate.Semantics8, false},
+		"at its start":            {0, forever, true},
+		"before its start":        {-1, forever, true},
+		"after its start":         {1, forever, false},
+		"at a forgotten start":    {0, 2, true},
+		"after a forgotten start": {1, 2, false},
 	} {
 		for _, closed := range []int64{1, 2 * maxClosedSessions} {
 			t.Run(fmt.Sprintf("%s, of %d", name, closed), func(t *testing.T) {
 				op := &Session{Aggregate: lists, Gap: gap, Retention: c.retention, SendLate: true, UniqueStarts: true}
-				k := optest.NewKey(t, op, c.semantics)
+				k := optest.NewKey(t, op)
 				value := func(at int64) []byte {
 					return AppendDelta(nil, &Delta{Time: at, Cells: []byte("x"), Origin: &Origin{}})
 				}

@@ -112,7 +112,7 @@ func (o *Session) needsIndex(c *plan.KeyContext) bool {
 		return true
 	}
 	beyond := len(o.open) - maxListedSessions
-	return beyond > 0 && o.open[beyond-1].end > c.Now && !c.Legacy.ListsOpenSessions
+	return beyond > 0 && o.open[beyond-1].end > c.Now && !o.inOneValue
 }
 
 // indexOpen moves o.open into the map, in place of the sessions that were loaded from it.

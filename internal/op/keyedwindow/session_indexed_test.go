@@ -8,16 +8,15 @@ import (
 
 	"github.com/tridentd/tridentd/internal/op/optest"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 func TestIndexedSessionsGiveTheSameResults(t *testing.T) {
 	for seed := range uint64(12) {
 		rng := rand.New(rand.NewPCG(seed, 2))
-		op := func() plan.Operator {
+		op := func(inOneValue bool) plan.Operator {
 			return &Session{
 				Aggregate: lists, Gap: 1 + int64(seed%4), Retention: 2000 * int64(seed%3), SendLate: true,
-				Emit: plan.EmitCloses | plan.EmitUpdates | plan.EmitDeletes,
+				Emit: plan.EmitCloses | plan.EmitUpdates | plan.EmitDeletes, inOneValue: inOneValue,
 			}
 		}
 		next := func(now int64) (deltas [][]byte) {
@@ -53,7 +52,7 @@ func TestThousandsOfSessionsFormInAnyOrderAndCloseAtOnce(t *testing.T) {
 	for _, n := range rand.New(rand.NewPCG(1, 2)).Perm(3 * sessions) {
 		deltas = append(deltas, AppendDelta(nil, &Delta{Time: int64(10*(n/3) + 2*(n%3)), Cells: []byte("x")}))
 	}
-	k := optest.NewKey(t, &Session{Aggregate: lists, Gap: 3, Retention: 1e9, Emit: plan.EmitCloses}, txstate.CurrentSemantics)
+	k := optest.NewKey(t, &Session{Aggregate: lists, Gap: 3, Retention: 1e9, Emit: plan.EmitCloses})
 	for part := range slices.Chunk(deltas, sessions) {
 		k.Run(0, part)
 	}

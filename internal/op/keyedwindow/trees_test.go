@@ -5,17 +5,16 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/optest"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 func TestClosedSessionsInATreeGiveTheSameResults(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
-	op := func() plan.Operator {
-		return &Session{Aggregate: lists, Gap: 1, Retention: 1200, Emit: plan.EmitCloses}
+	op := func(inOneValue bool) plan.Operator {
+		return &Session{Aggregate: lists, Gap: 1, Retention: 1200, Emit: plan.EmitCloses, inOneValue: inOneValue}
 	}
 	next := func(now int64) (deltas [][]byte) {
 		for range 80 {
@@ -32,17 +31,17 @@ func TestASessionMergesItsListOnce(t *testing.T) {
 	merged := 0
 	merge := func(dst, a, b []byte) ([]byte, error) {
 		merged += len(a) + len(b)
-		return agg.Merge(dst, a, b)
+		return aggcell.Merge(dst, a, b)
 	}
 	var deltas [][]byte
 	var values []value.Value
 	for i := range int64(1000) {
 		values = append(values, value.IntOf(i))
-		deltas = append(deltas, AppendDelta(nil, &Delta{Time: i, Cells: agg.AppendCollect(nil, values[i:])}))
+		deltas = append(deltas, AppendDelta(nil, &Delta{Time: i, Cells: aggcell.AppendCollect(nil, values[i:])}))
 	}
 	op := &Session{Aggregate: Aggregate{Merge: merge, Update: MergeInto(merge)}, Gap: 5}
-	k := optest.NewKey(t, op, txstate.CurrentSemantics)
-	want := agg.AppendCollect(nil, values)
+	k := optest.NewKey(t, op)
+	want := aggcell.AppendCollect(nil, values)
 	if out := k.Run(0, deltas); len(out) != 1 || !strings.HasSuffix(out[0], string(want)) {
 		t.Errorf("the session is %q", out)
 	}

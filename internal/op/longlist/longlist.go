@@ -8,8 +8,8 @@ import (
 	"bytes"
 	"fmt"
 
-	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
@@ -70,7 +70,7 @@ func (r *Ref) Whole(get func(key []byte) ([]byte, bool, error)) ([]byte, error) 
 			return nil, corrupt(fmt.Errorf("chunk %d of key %x is missing", chunk, r.Owner))
 		}
 	}
-	return agg.PrependLists(earlier, r.Cells)
+	return aggcell.PrependLists(earlier, r.Cells)
 }
 
 func corrupt(err error) error {

@@ -43,6 +43,3 @@ func Install(e *plan.Exchange, own state.Schema, order plan.ChangeOrder, operato
 // IsNode reports whether a value of an operator's own state is a chunk of a list or a segment of a join. No other value
 // begins with the mark: it is not the flags of a join's row, and no encoder writes a number that way.
 func IsNode(val []byte) bool { return bytes.HasPrefix(val, []byte(longlist.NodeMark)) }
-
-// MayUseNodes reports whether the batch may move parts of a key's value into an index or into chunks.
-func MayUseNodes(c *plan.KeyContext) bool { return !c.Legacy.OneRowPerKey }

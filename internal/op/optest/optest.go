@@ -16,20 +16,19 @@ import (
 
 // Key runs an operator on one key, and stores its nodes.
 type Key struct {
-	t         *testing.T
-	Op        plan.Operator
-	Changes   plan.ChangeOrder // as in the operator's exchange
-	Pairs     plan.PairEmitter // may be empty
-	semantics txstate.Semantics
-	val       []byte
-	Nodes     map[string][]byte
-	Indexed   indextest.Store
-	moved     int // bytes read and written
+	t       *testing.T
+	Op      plan.Operator
+	Changes plan.ChangeOrder // as in the operator's exchange
+	Pairs   plan.PairEmitter // may be empty
+	val     []byte
+	Nodes   map[string][]byte
+	Indexed indextest.Store
+	moved   int // bytes read and written
 }
 
 // NewKey returns a key without a state.
-func NewKey(t *testing.T, op plan.Operator, semantics txstate.Semantics) *Key {
-	return &Key{t: t, Op: op, semantics: semantics, Nodes: map[string][]byte{}}
+func NewKey(t *testing.T, op plan.Operator) *Key {
+	return &Key{t: t, Op: op, Nodes: map[string][]byte{}}
 }
 
 // Run returns all that the operator emits and does to its output, in order.
@@ -39,7 +38,7 @@ func (k *Key) Run(now int64, deltas [][]byte) (out []string) {
 	}
 	var written [][2][]byte
 	c := &plan.KeyContext{
-		Batch: &batch.Batch{}, Legacy: plan.LegacyOf(k.semantics), Now: now, Cutoff: txstate.NoTime, Index: k.Indexed.Index(),
+		Batch: &batch.Batch{}, Now: now, Cutoff: txstate.NoTime, Index: k.Indexed.Index(),
 		Emit:   func(row []byte) error { out = append(out, "emit "+string(row)); return nil },
 		Pairs:  k.Pairs,
 		Output: loggedOutput{&out},
@@ -99,11 +98,11 @@ func (k *Key) waiting() (count, until int64) {
 	return count, until
 }
 
-// CompareLayouts gives the same batches to an operator that may use an index, and to one under the initial semantics, which
-// keeps a single value. It reports whether it has used nodes or the index.
-func CompareLayouts(t *testing.T, op func() plan.Operator, rng *rand.Rand, next func(now int64) [][]byte) (hadNodes bool) {
+// CompareLayouts gives the same batches to an operator that may use an index, and to one that keeps a single value. It
+// reports whether the first has used nodes or the index.
+func CompareLayouts(t *testing.T, op func(inOneValue bool) plan.Operator, rng *rand.Rand, next func(now int64) [][]byte) (hadNodes bool) {
 	t.Helper()
-	flat, indexed := NewKey(t, op(), txstate.SemanticsInitial), NewKey(t, op(), txstate.CurrentSemantics)
+	flat, indexed := NewKey(t, op(true)), NewKey(t, op(false))
 	var now int64
 	for n := 0; n < 25 || flat.val != nil; n++ {
 		var deltas [][]byte
@@ -118,7 +117,7 @@ func CompareLayouts(t *testing.T, op func() plan.Operator, rng *rand.Rand, next 
 			t.Fatalf("batch %d: %d wait until %d, want %d until %d", n, count, until, want, least)
 		}
 		if len(flat.Nodes)+flat.Indexed.Len() > 0 {
-			t.Fatal("the initial semantics wrote nodes")
+			t.Fatal("the operator with a single value wrote nodes")
 		}
 		hadNodes = hadNodes || len(indexed.Nodes)+indexed.Indexed.Len() > 0
 		now += rng.Int64N(200)
@@ -133,7 +132,7 @@ func CompareLayouts(t *testing.T, op func() plan.Operator, rng *rand.Rand, next 
 // CheckProportional fails if a batch reads and writes more bytes as the key's rows accumulate.
 func CheckProportional(t *testing.T, op plan.Operator, delta func(at int64) []byte) {
 	t.Helper()
-	k := NewKey(t, op, txstate.CurrentSemantics)
+	k := NewKey(t, op)
 	var moved [4]int // in each quarter of the run
 	for n := range int64(80) {
 		var deltas [][]byte

@@ -16,7 +16,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/index"
@@ -193,7 +193,7 @@ func (v *frameValues) appendCells(dst []byte, earlier func(n int64) []byte) (_ [
 					x, _, err = value.ViewBinary(args)
 				}
 			}
-			dst = agg.AppendFirst(dst, x)
+			dst = aggcell.AppendFirst(dst, x)
 			if err != nil {
 				return dst, err
 			}
@@ -218,7 +218,7 @@ type Framed struct {
 	Number  uint64 // tells equal rows apart
 	Row     []byte // as the operator received it
 	Origin  []byte // of a row of Timed that has one: see AppendOrigin
-	Cells   []byte // one for each function: see agg.Results
+	Cells   []byte // one for each function: see aggcell.Results
 }
 
 func (f *Framed) append(dst []byte) []byte {

@@ -11,11 +11,10 @@ import (
 	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/op/optest"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 func keyOf(t *testing.T, o *Ordered) *optest.Key {
-	k := optest.NewKey(t, o, txstate.CurrentSemantics)
+	k := optest.NewKey(t, o)
 	k.Changes = plan.Consolidated
 	return k
 }

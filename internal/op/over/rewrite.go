@@ -3,7 +3,7 @@ package over
 import (
 	"slices"
 
-	"github.com/tridentd/tridentd/internal/base/aggport"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/op/accum"
 	"github.com/tridentd/tridentd/internal/op/opstate"
@@ -52,7 +52,7 @@ func (e *Edit) numberedRow(key []byte) ([]byte, error) {
 
 // cells converts a value in the map of an Ordered.
 func (e *Edit) cells(stored []byte) ([]byte, error) {
-	cells, err := aggport.Split(stored)
+	cells, err := aggcell.Split(stored)
 	for i := 0; i < len(cells) && err == nil; i++ {
 		cells[i], err = e.Cell(i, cells[i])
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/ahead"
+	"github.com/tridentd/tridentd/internal/base/pool"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -22,7 +22,7 @@ const (
 	maxPieceBytes = 512 << 10
 )
 
-// piece is an ahead.Job that parses one chunk.
+// piece is an pool.Job that parses one chunk.
 type piece struct {
 	owner  *task
 	helper *task
@@ -39,7 +39,7 @@ type pieceRecord struct {
 }
 
 // Delegate implements the source stage's delegating task.
-func (t *task) Delegate(c *batch.Chunk) ahead.Job {
+func (t *task) Delegate(c *batch.Chunk) pool.Job {
 	size := 0
 	for i := range c.Records {
 		size += len(c.Records[i].Value)
@@ -87,7 +87,7 @@ func (p *piece) record(i int) batch.Record {
 	return batch.Record{Offset: r.offset, Value: p.data[r.from:r.to]}
 }
 
-// Prepare implements ahead.Job.
+// Prepare implements pool.Job.
 func (p *piece) Prepare() {
 	h := p.helper
 	h.load = nil
@@ -108,7 +108,7 @@ func (p *piece) Prepare() {
 	p.parsed = true
 }
 
-// Finish implements ahead.Job.
+// Finish implements pool.Job.
 func (p *piece) Finish() error {
 	t := p.owner
 	defer t.pieces.Put(p)

@@ -134,7 +134,7 @@ func (d *decoder) tagged(r *batch.Record, i int) error {
 
 // readerOf returns the reader of the records with a tag, and whether it can be kept.
 func (d *decoder) readerOf(ctx context.Context, tag []byte) (_ schemaReader, lasts bool) {
-	registry := d.schemas.Registry
+	registry := schemacodec.LookupsOf(d.schemas.Registry)
 	switch {
 	case d.schemas.Proto != nil:
 		lasts, err := registry.Expect(ctx, tag, d.schemas.Proto)
@@ -142,13 +142,13 @@ func (d *decoder) readerOf(ctx context.Context, tag []byte) (_ schemaReader, las
 	case d.schemas.Protobuf:
 		m, err := registry.MessageOf(ctx, tag)
 		if err != nil {
-			return schemaReader{err: err}, schema.Lasts(err)
+			return schemaReader{err: err}, schemacodec.Lasts(err)
 		}
 		return d.proto(m), true
 	}
 	writer, err := registry.AvroOf(ctx, tag)
 	if err != nil {
-		return schemaReader{err: err}, schema.Lasts(err)
+		return schemaReader{err: err}, schemacodec.Lasts(err)
 	}
 	r := d.avro(writer)
 	if r.err != nil {
@@ -162,10 +162,10 @@ func (d *decoder) readerOf(ctx context.Context, tag []byte) (_ schemaReader, las
 func (s Schemas) MissingInRegistry(header, paths []string) map[string]string {
 	ctx, tag := schemaid.ParseHeader(header)
 	if s.Protobuf {
-		if m, err := s.Registry.MessageOf(ctx, tag); err == nil {
+		if m, err := schemacodec.LookupsOf(s.Registry).MessageOf(ctx, tag); err == nil {
 			return m.Missing(paths)
 		}
-	} else if writer, err := s.Registry.AvroOf(ctx, tag); err == nil {
+	} else if writer, err := schemacodec.LookupsOf(s.Registry).AvroOf(ctx, tag); err == nil {
 		return writer.Missing(paths)
 	}
 	return nil

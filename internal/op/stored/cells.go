@@ -6,7 +6,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/op/accum"
-	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/window"
 )
 
@@ -25,8 +24,8 @@ func ZeroCells(values []rel.Value) []byte {
 
 // CombinedGap returns the gap of an aggregate's sessions if a task may combine their rows, and 0 otherwise. Combining
 // changes the order of merges. That shows in which of two equal extremes is kept, such as 1.0 and 1.00.
-func CombinedGap(a *rel.Aggregate, legacy plan.Legacy) int64 {
-	if legacy.UncombinedSessions || !a.Exact() || a.CountsDistinct() || a.Windows.Shape.Kind() != window.OfSession {
+func CombinedGap(a *rel.Aggregate) int64 {
+	if !a.Exact() || a.CountsDistinct() || a.Windows.Shape.Kind() != window.OfSession {
 		return 0
 	}
 	return a.Windows.Shape.Size()

@@ -1,5 +1,4 @@
-// Package stored describes what each operator of a relational plan stores: the schemas of its states, and the
-// corrections that invalidate their rows.
+// Package stored describes what each operator of a relational plan stores: the schemas of its states.
 package stored
 
 import (
@@ -288,7 +287,7 @@ func Persistent(x *stages.Operator, a *rel.Aggregate) aggregate.Persistent {
 // Retracting describes an aggregate that retracts.
 func Retracting(x *stages.Operator, a *rel.Aggregate) aggregate.Retracting {
 	d := aggregate.Retracting{Functions: rel.Calls(a.Values), Emit: WithDeletes(x, a.Emit), Total: a.Total, AppendOnly: !x.Retracted}
-	for i := 0; i < len(d.Functions) && x.Retracted && !a.KeepsReplaced; i++ {
+	for i := 0; i < len(d.Functions) && x.Retracted; i++ {
 		f := &d.Functions[i]
 		*f = f.Retracting()
 		if f.NeedsPosition() {

@@ -8,7 +8,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// ExpiringByRows implements Correctable. A table needs no correction, because each of its values replaces the row.
+// ExpiringByRows implements ByClock. A table needs no other operator, because each of its values replaces the row.
 func (o *Operator) ExpiringByRows() plan.Operator {
 	if o.Merge == nil {
 		return nil
@@ -88,7 +88,7 @@ func (o *periodAggregate) Key(c *plan.KeyContext, key, old []byte, deltas [][]by
 		return nil, false, err
 	}
 	switch {
-	case o.from == storedRow && old != nil && len(o.deltas) > 0 && o.rows.extends(c):
+	case o.from == storedRow && old != nil && len(o.deltas) > 0 && o.rows.Lists:
 		o.row, err = c.Output.(plan.ListOutput).Extend(key, o.deltas)
 	default:
 		if err = o.compute(); err == nil {

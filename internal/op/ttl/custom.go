@@ -32,7 +32,7 @@ func (o *Operator) sift(c *plan.KeyContext, delta []byte, add func(at int64, cel
 
 // withoutBadStart applies custom.Aggregate.RejectBadStart to the deltas of a key that has no row.
 func (o *Operator) withoutBadStart(c *plan.KeyContext, deltas [][]byte) ([][]byte, error) {
-	for o.Custom != nil && o.Custom.ChecksStart(c, len(deltas)) {
+	for o.Custom != nil && o.Custom.ChecksStart(len(deltas)) {
 		start, err := o.firstRowDeltas(c, deltas[:min(len(deltas), custom.StartLength)])
 		if err != nil {
 			return nil, err
@@ -72,9 +72,6 @@ func (o *periodAggregate) addCustom(span Span, cells []byte) (added bool, _ erro
 	d, _, err := custom.ReadDelta(cells)
 	if err != nil {
 		return false, err
-	}
-	if o.c.Legacy.KeepsFailedCalls {
-		return true, o.addCells(span, d.Cells)
 	}
 	if err := o.compute(); err != nil {
 		return false, err

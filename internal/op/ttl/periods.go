@@ -52,6 +52,9 @@ func (l *Periods) keyOf(at int64) []byte {
 }
 
 // Open starts from nil, or from bytes that begin with what Save has appended. It returns the rest of them.
+//
+// It also reads an expiry time alone, as an Operator stores it. The key then has one period with an unknown start, so all
+// values before that time belong to it.
 func (l *Periods) Open(x *index.Index, saved []byte) (rest []byte, _ error) {
 	var earlier, log []byte
 	r := enc.NewReader(saved)
@@ -60,6 +63,9 @@ func (l *Periods) Open(x *index.Index, saved []byte) (rest []byte, _ error) {
 	l.added = 0
 	if saved != nil {
 		l.held = r.Varint()
+		l.last = Period{math.MinInt64, l.held}
+	}
+	if len(r.Rest()) > 0 {
 		l.last = Period{r.Varint(), r.Varint()}
 		l.added = r.Uvarint()
 		earlier = r.Bytes()

@@ -38,7 +38,7 @@ func (t *Times) Note(n int, at int64) {
 // Runs divides a task's values of each key of an aggregate into runs, such that the key cannot expire within one. The task
 // combines each run into a delta of its own, and sends the runs of a key in order.
 type Runs struct {
-	ttl     int64 // 0 under semantics that have one delta for each key
+	ttl     int64
 	keys    keytable.Table
 	latest  []run // by key
 	account spill.Account
@@ -62,17 +62,11 @@ func (r *Runs) Reset(tc *plan.TaskContext, ttl int64) {
 	r.latest = r.latest[:0]
 	r.account = tc.Space.Account()
 	r.bytes = 0
-	if tc.Legacy.ExpiresOnlyByWatermark {
-		r.ttl = 0
-	}
 	r.keys.Reset()
 }
 
 // Of returns the number of the run to which the next value of a key belongs.
 func (r *Runs) Of(key []byte, at int64) uint32 {
-	if r.ttl == 0 {
-		return 0
-	}
 	const perKey = 64
 	n := int(r.keys.Number(key))
 	if n == len(r.latest) {
@@ -90,11 +84,7 @@ func (r *Runs) Of(key []byte, at int64) uint32 {
 }
 
 // Undo reverses the latest call of Of, whose value has been rejected.
-func (r *Runs) Undo() {
-	if r.ttl != 0 {
-		r.latest[r.changed] = r.before
-	}
-}
+func (r *Runs) Undo() { r.latest[r.changed] = r.before }
 
 // AppendRun appends the result of Of for the key in dst[start:], in bytes that sort as the runs do.
 func (r *Runs) AppendRun(dst []byte, start int, at int64) []byte {

@@ -4,7 +4,7 @@
 //
 // The rows stay in their state. A second state, which has plan.RoleTTL, has the same keys. Its value is a
 // varint: the time at which the row expires. For an aggregate in event time, it is the key's Periods, which begin with
-// that varint.
+// that varint. An accepted state of an earlier release has only the varint for each key that has not changed since.
 package ttl
 
 import (
@@ -90,7 +90,7 @@ func (o *Operator) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]
 	if len(deltas) == 0 {
 		return nil, false, o.expire(c, key)
 	}
-	if old != nil && until > c.Now && o.extends(c) {
+	if old != nil && until > c.Now && o.Lists {
 		return o.extend(c, key, until, deltas)
 	}
 	row, there, err := c.Output.Get(key)
@@ -156,11 +156,6 @@ func (o *Operator) update(row, delta []byte) (_ []byte, keep bool, err error) {
 		o.next, o.cur = o.cur, row
 	}
 	return row, keep, err
-}
-
-// extends reports whether deltas can be added to a row without reading it.
-func (o *Operator) extends(c *plan.KeyContext) bool {
-	return o.Lists && !c.Legacy.OneRowPerKey
 }
 
 // split returns the time and the cells of a delta.

@@ -6,12 +6,11 @@ import (
 	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/op/optest"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 func TestARowThatExpiresWhileItsSinkIsHeldIsStillWritten(t *testing.T) {
 	op := &Operator{Forgets: true, identified: opstate.Map{Order: greatestFirst{}, Counted: true}}
-	k := optest.NewKey(t, op, txstate.CurrentSemantics)
+	k := optest.NewKey(t, op)
 	k.Changes = plan.Consolidated
 	change := func(weight int64) []byte {
 		return plan.Change{Row: AppendIdentified(nil, []byte("window"), []byte("total")), Weight: weight}.Append(nil)

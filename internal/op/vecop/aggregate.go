@@ -212,7 +212,7 @@ func (s *combineStep) appendGroupKey(dst []byte, i int) []byte {
 		case vec.String:
 			dst = value.AppendKeyString(dst, c.Str[i])
 		default:
-			dst = s.t.appendKeyAs(dst, c, i, s.to.Key[k].Type.Type)
+			dst = appendKeyAs(dst, c, i, s.to.Key[k].Type.Type)
 		}
 	}
 	return dst

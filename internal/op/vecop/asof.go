@@ -26,7 +26,7 @@ func linkAsOf(g *stages.Graph, p *plan.Plan) {
 		if !ok || !lookup.AsOf() {
 			continue
 		}
-		own := &plan.AsOf{Table: x.TimeSources, Keep: lookup.Retention}
+		own := &plan.AsOf{Table: x.TimeSources, Keep: lookup.Retention, Step: x.Inputs[0].Label}
 		p.Exchanges[x.Slot].OwnState().AsOf = own
 		for i, s := range g.Sources {
 			readsSource := func(in *stages.Step) bool { return slices.Contains(in.Rows.Sources, s.Scan.Source) }
@@ -96,8 +96,7 @@ func newAsOfStep(s *changeStep, table *stages.Operator) *asOfStep {
 func (s *asOfStep) begin(tc *plan.TaskContext) {
 	s.oldest = tc.Cutoffs.Of(s.versions, &s.history, tc.Watermarks)
 	s.mark = plan.NoWatermark
-	canBeLate := s.t.stage.CanBeLate || tc.Legacy.TablesIgnoreReaders
-	if l := s.out.to; l.Next.Timed && canBeLate {
+	if l := s.out.to; l.Next.Timed && s.t.stage.CanBeLate {
 		s.mark = tc.Watermark(l.AllTimeSources)
 	}
 }
@@ -158,7 +157,7 @@ func (s *asOfStage) Row(key, b []byte) error {
 	if err == nil {
 		err = s.readFields(0, b)
 	}
-	if err == nil && s.inherits() {
+	if err == nil && s.carries {
 		err = s.inheritOrigin(key, b, at.Nanos())
 	}
 	if err != nil {

@@ -90,7 +90,7 @@ func newCapture(at site, d *stages.Step) *captureStep {
 			Sender: cdc.Sender{Slot: stored.CaptureOptions(l).EventSlot(to.Slot)}, Table: to.Name, Values: at.f.columns(d.Input.Fields),
 			KeyTexts: l.KeyTexts, Reject: s.reject,
 			AppendKey: func(dst []byte, k int, c *vec.Column, i int) []byte {
-				return at.t.appendKeyAs(dst, c, i, to.Key[k].Type.Type)
+				return appendKeyAs(dst, c, i, to.Key[k].Type.Type)
 			},
 		}
 		if l.Duplicates {

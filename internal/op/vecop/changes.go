@@ -304,7 +304,7 @@ func (s *changeStep) run(sel []int32) []int32 {
 // appendKey appends row i of the columns as a key of the operator.
 func (s *changeSender) appendKey(dst []byte, columns []*vec.Column, i int) []byte {
 	for n, c := range columns {
-		dst = s.t.appendKeyAs(dst, c, i, keyColumnType(s.to.Key, n, c))
+		dst = appendKeyAs(dst, c, i, keyColumnType(s.to.Key, n, c))
 	}
 	return dst
 }

@@ -3,8 +3,8 @@ package vecop
 import (
 	"cmp"
 
-	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/keytable"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
@@ -92,12 +92,12 @@ func (c *combiner) clear() {
 	for i, a := range c.accums {
 		a.Reset()
 		if f, ok := a.(*accum.Fed); ok {
-			f.Canonical = stored.CountsUntyped(&c.to.Values[i]) && c.t.mergesNumbers()
+			f.Canonical = stored.CountsUntyped(&c.to.Values[i])
 		}
 	}
 	if c.list != nil {
 		c.list.reset()
-		c.spans.Reset(stored.CombinedGap(c.to, c.t.tc.Legacy))
+		c.spans.Reset(stored.CombinedGap(c.to))
 	}
 }
 
@@ -242,7 +242,7 @@ func (c *combiner) send() error {
 		if c.expires {
 			cells = c.runs.AppendSpan(cells, c.latest[n])
 		} else if c.x.Retracts {
-			cells = agg.AppendCount(cells, c.rows[n])
+			cells = aggcell.AppendCount(cells, c.rows[n])
 		}
 		for _, a := range c.accums {
 			cells = a.Append(cells, n)

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/stages"
@@ -20,7 +20,6 @@ import (
 	"github.com/tridentd/tridentd/internal/op/view"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 // Compile returns a new physical plan with the sources, exchanges, sinks, static tables and queries of a relational one.
@@ -40,7 +39,7 @@ func Compile(logical *rel.Plan, names *catalog.Catalog) *plan.Plan {
 		p.Sources = append(p.Sources, &src)
 	}
 	linkAsOf(g, p)
-	c.declareTombstoneOrder(g, p)
+	c.markTombstones(g, p)
 	for _, s := range names.Sinks {
 		p.Sinks = append(p.Sinks, new(s.Connector))
 	}
@@ -55,12 +54,10 @@ func Compile(logical *rel.Plan, names *catalog.Catalog) *plan.Plan {
 		p.Queries = append(p.Queries, c.query(q, g.Queries[i]))
 	}
 	slices.SortFunc(p.Queries, func(a, b *plan.Query) int { return strings.Compare(a.Name, b.Name) })
-	if correction, applies := stored.NumberKeys(g); applies {
-		p.Correct(correction)
-	}
-	if slices.ContainsFunc(g.Sources, c.expandsRecords) ||
-		slices.ContainsFunc(g.Operators, func(x *stages.Operator) bool { return x.Next != nil && c.expandsRecords(x.Next) }) {
-		p.Correct(plan.Correction{Name: "record-limits", Since: txstate.SemanticsStableDigests})
+	for _, x := range g.Operators {
+		if x.State != nil {
+			p.Exchanges[x.ChangeSlot()].OwnState().Untyped = stored.UntypedOf(x)
+		}
 	}
 	return p
 }
@@ -269,7 +266,7 @@ func (c compiler) join(e *plan.Exchange, x *stages.Operator, j *rel.Join, rows s
 }
 
 func (c compiler) aggregateExchange(x *stages.Operator, a *rel.Aggregate) *plan.Exchange {
-	merge := agg.Merger(a.ValueColumns())
+	merge := aggcell.Merger(a.ValueColumns())
 	e := plan.NewExchange(a.Name, merge)
 	if a.State != nil {
 		d := stored.Persistent(x, a)

@@ -62,9 +62,6 @@ func (c *stageCosts) of(s *stages.Stage) blockCosts {
 	return costs.(blockCosts)
 }
 
-// expandsRecords reports whether a stage can turn a record into much more data, and so can reach the memory limits.
-func (c compiler) expandsRecords(s *stages.Stage) bool { return c.costs.of(s) != nil }
-
 // Of returns the cost of a record of the given size.
 func (c blockCosts) Of(size int) int { return c[min(bits.Len(uint(size)), len(c)-1)] }
 

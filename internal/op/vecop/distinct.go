@@ -5,8 +5,8 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/keytable"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -77,7 +77,7 @@ func (d *distinctValues) add(function int, arg vec.Kind, c *vec.Column, sel, gro
 				bucket, offset := aggregate.SplitInt(c.Int[i])
 				keys = value.AppendKeyInt(binary.BigEndian.AppendUint16(keys, offset), bucket)
 			} else {
-				keys = d.t.appendKeyAs(binary.BigEndian.AppendUint16(keys, 0), c, int(i), as)
+				keys = appendKeyAs(binary.BigEndian.AppendUint16(keys, 0), c, int(i), as)
 			}
 			ends = append(ends, len(keys))
 		}
@@ -104,7 +104,7 @@ type distinctAcc struct {
 
 func (*distinctAcc) Reset()                          {}
 func (*distinctAcc) Grow(int)                        {}
-func (*distinctAcc) Append(dst []byte, _ int) []byte { return agg.AppendCount(dst, 0) }
+func (*distinctAcc) Append(dst []byte, _ int) []byte { return aggcell.AppendCount(dst, 0) }
 
 func (a *distinctAcc) Add(c, _ *vec.Column, sel, groups []int32) (int32, error) {
 	a.values.add(a.function, a.arg, c, sel, groups)
@@ -176,7 +176,7 @@ func (s *distinctStage) Begin(tc *plan.TaskContext) error {
 	out := tc.Out[s.to.Slot]
 	s.open = false
 	s.send = out.Add
-	if s.ordered && !tc.Legacy.OrdersByTask {
+	if s.ordered {
 		afterRows := roworder.AppendTask(nil, tc.Stage, tc.Shard)
 		s.send = func(key, delta []byte) error { return out.AddOrdered(key, afterRows, delta) }
 	}
@@ -223,7 +223,7 @@ func (s *distinctStage) End() error {
 	s.open, s.cells = false, s.cells[:0]
 	for i, n := range s.counts {
 		if n > 0 {
-			s.cells = agg.AppendCount(s.cells, n)
+			s.cells = aggcell.AppendCount(s.cells, n)
 		} else {
 			s.cells = append(s.cells, s.zeros[i]...)
 		}

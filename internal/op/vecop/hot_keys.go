@@ -54,7 +54,7 @@ func (k *keySampler) sample(t *task, slot int, sel []int32) {
 		}
 		k.key = k.key[:0]
 		for n, c := range k.columns {
-			k.key = t.appendKeyAs(k.key, c, int(sel[0]), keyColumnType(k.fields, n, c))
+			k.key = appendKeyAs(k.key, c, int(sel[0]), keyColumnType(k.fields, n, c))
 		}
 		t.tc.Keys.Take(slot, k.key)
 		sel = sel[1:]

@@ -36,7 +36,6 @@ type recordInput struct {
 
 	// These are empty unless the source is a table in SQL. The second also covers the fields of the key.
 	conformFields, conformProperties decode.Conformer
-	ignoresSQL                       bool // see plan.Legacy.IgnoresSQLTypes
 
 	columns   []string // the header that the decoder was given last
 	hasHeader bool
@@ -47,9 +46,8 @@ type recordInput struct {
 	deleted        []int32 // those records of the block
 	skipTombstones bool    // other branches ignore such a record
 
-	primaryKey    *decode.PrimaryKey // see TrustRecordKeys
-	keyCheck      *keycheck.Reporter // see CheckRecordKeys
-	uncheckedKeys error              // see DoubtRecordKeys
+	primaryKey *decode.PrimaryKey // see TrustRecordKeys
+	keyCheck   *keycheck.Reporter // see CheckRecordKeys
 }
 
 // newRecordInput returns the input of a task whose branches have been created.
@@ -86,10 +84,6 @@ func (in *recordInput) begin(tc *plan.TaskContext) {
 	if in.keyCheck != nil {
 		in.keyCheck.Begin(tc)
 	}
-	if in.format.SQL != nil && in.ignoresSQL != tc.Legacy.IgnoresSQLTypes {
-		in.ignoresSQL = tc.Legacy.IgnoresSQLTypes
-		in.openDecoders()
-	}
 	schemaid.Announce(in.decoder, &tc.Lookups)
 	schemaid.Announce(in.key.Decoder, &tc.Lookups)
 	if in.primaryKey != nil {
@@ -98,19 +92,12 @@ func (in *recordInput) begin(tc *plan.TaskContext) {
 }
 
 func (in *recordInput) openDecoders() {
-	fields := in.fields
-	properties := in.properties
-	key := in.key.Fields
-	if in.ignoresSQL {
-		fields = decode.WithoutSQL(fields)
-		properties = decode.WithoutSQL(properties)
-		key = decode.WithoutSQL(key)
+	in.decoder = decode.New(in.format, in.fields, &in.mem, &in.task)
+	if len(in.key.Fields) > 0 {
+		in.key.Decoder = decode.New(in.format.Key, in.key.Fields, &in.mem, nil)
 	}
-	in.decoder, in.hasHeader = decode.New(in.format, fields, &in.mem, &in.task), false
-	if len(key) > 0 {
-		in.key.Decoder = decode.New(in.format.Key, key, &in.mem, nil)
-	}
-	in.conformFields, in.conformProperties = decode.NewConformer(fields), decode.NewConformer(slices.Concat(properties, key))
+	in.conformFields = decode.NewConformer(in.fields)
+	in.conformProperties = decode.NewConformer(slices.Concat(in.properties, in.key.Fields))
 }
 
 // setFields lists the fields that steps set on the records themselves, before any Unnest.
@@ -228,7 +215,7 @@ func (in *recordInput) tombstone(rec *batch.Record, i int) error {
 		if err := in.setProperties(rec, i); err != nil {
 			return err
 		}
-		if in.readsPrimaryKey() {
+		if in.primaryKey != nil {
 			if err := in.primaryKey.Decode(rec, i); err != nil {
 				return err
 			}

@@ -9,8 +9,8 @@ import (
 )
 
 // appendKeyAs appends row i of a column for a key column of type as, so that equal numbers have equal keys.
-func (t *task) appendKeyAs(dst []byte, c *vec.Column, i int, as vec.Type) []byte {
-	if c.Type == as && !isUntyped(as) || !t.mergesNumbers() {
+func appendKeyAs(dst []byte, c *vec.Column, i int, as vec.Type) []byte {
+	if c.Type == as && !isUntyped(as) {
 		return vec.AppendKey(dst, c, i)
 	}
 	return appendNumberKey(dst, c.Value(i), as)
@@ -23,9 +23,6 @@ func matchedKey(op rel.Operator) []types.Field {
 	}
 	return op.Base().Key
 }
-
-// mergesNumbers reports whether 2 and 2.0 are one key in the task's batch.
-func (t *task) mergesNumbers() bool { return !t.tc.Legacy.SplitsNumberKeys }
 
 // appendNumberKey appends a value for a key column of type as, so that equal numbers have equal keys.
 func appendNumberKey(dst []byte, v value.Value, as vec.Type) []byte {

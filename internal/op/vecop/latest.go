@@ -95,7 +95,7 @@ func (l *latestRows) end() error {
 func (l *latestRows) sendVersions() error {
 	defer l.versions.reset()
 	paths := l.paths
-	if l.hasTombstones && !l.t.tc.Legacy.DefersTombstones {
+	if l.hasTombstones {
 		paths++ // they have come by a path of their own
 	}
 	l.hasTombstones = false
@@ -217,10 +217,9 @@ func (s *upsertStep) run(sel []int32) []int32 {
 // delete takes records without a value.
 func (s *upsertStep) delete(sel []int32) {
 	s.t.countSent(s.out.to.Slot, len(sel))
-	if !s.table.KeyWithoutValue && !s.t.input.readsPrimaryKey() {
+	if !s.table.KeyWithoutValue && s.t.input.primaryKey == nil {
 		for _, i := range sel {
 			s.reject(i, "the value is null, and the key of the row to remove is a field of it")
-			s.t.rejected[len(s.t.rejected)-1].err = s.t.input.uncheckedKeys
 		}
 		return
 	}
@@ -258,7 +257,7 @@ func (s *upsertStep) reportIfLate(at int64) {
 func (s *upsertStep) put(i int32, remove bool, at int64) {
 	s.key = s.key[:0]
 	for k := range s.keys {
-		s.key = s.t.appendKeyAs(s.key, &s.keys[k], int(i), s.table.Key[k].Type.Type)
+		s.key = appendKeyAs(s.key, &s.keys[k], int(i), s.table.Key[k].Type.Type)
 	}
 	s.t.tc.Keys.Row(s.out.to.Slot, s.key)
 	s.delta = append(s.delta[:0], plan.TableRemoves)

@@ -25,11 +25,11 @@ func newOrderKeys(at site, to *roworder.Step) *orderKeys {
 	return &orderKeys{site: at, to: to, from: t.ordering.operators[t.stage.After], branch: t.orderedPaths}
 }
 
-// sorts reports whether the current batch sorts the rows.
-func (k *orderKeys) sorts() bool { return k != nil && k.to.Sorts && !k.t.tc.Legacy.OrdersByTask }
+// sorts reports whether the rows are sorted by their keys.
+func (k *orderKeys) sorts() bool { return k != nil && k.to.Sorts }
 
-// carries reports whether the rows must contain their keys in the current batch.
-func (k *orderKeys) carries() bool { return k != nil && k.to.Carries && !k.t.tc.Legacy.OrdersByTask }
+// carries reports whether the rows must contain their keys.
+func (k *orderKeys) carries() bool { return k != nil && k.to.Carries }
 
 // of returns the key of row i. It is valid until the next call.
 func (k *orderKeys) of(i int32) []byte {
@@ -72,9 +72,6 @@ func (k *orderKeys) noteIfSorted(l *keyList, i int32) {
 		l.add(k.of(i))
 	}
 }
-
-// inherits reports whether the stage's rows come with their order keys or origins in the current batch.
-func (s *stage) inherits() bool { return s.carries && !s.t.tc.Legacy.OrdersByTask }
 
 // inheritOrigin notes the order key of the next row of an as-of lookup, whose origin follows its fields. It has none if
 // no step needed one when it began to wait.

@@ -3,7 +3,7 @@ package vecop
 import (
 	"slices"
 
-	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/rel"
@@ -138,6 +138,6 @@ func (s *overStage) decode(f *over.Framed) (at int64, err error) {
 	if err := s.readFields(0, fields); err != nil {
 		return 0, err
 	}
-	s.row, err = agg.Results(s.row[:len(s.of.Fields)], f.Cells)
+	s.row, err = aggcell.Results(s.row[:len(s.of.Fields)], f.Cells)
 	return at, err
 }

@@ -81,8 +81,8 @@ func (s *site) conversionOf(x *scalar.Expr) *conversion {
 // isShareable reports whether an expression gives the same result as any other that is Equal to it.
 func isShareable(x *scalar.Expr) bool {
 	for n := range x.Nodes() {
-		// Equal ignores RefusesMargins. Try gives null in a branch that has reached the memory limit of a record.
-		if n.RefusesMargins || n.Op == scalar.Try {
+		// Try gives null in a branch that has reached the memory limit of a record.
+		if n.Op == scalar.Try {
 			return false
 		}
 	}

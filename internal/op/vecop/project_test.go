@@ -104,13 +104,12 @@ func TestSharingConversionsChangesNoResultAndNoFailure(t *testing.T) {
 
 func TestBranchesShareOneEvaluationOfABlock(t *testing.T) {
 	for _, c := range []struct {
-		name                     string
-		volatile, refusesMargins bool
-		want                     int
+		name     string
+		volatile bool
+		want     int
 	}{
 		{name: "pure", want: 1},
 		{name: "volatile", volatile: true, want: 2},
-		{name: "only one refuses margins", refusesMargins: true, want: 2},
 	} {
 		calls := 0
 		count := func(_ scalar.Caller, args []*vec.Column, sel []int32, out *vec.Column) {
@@ -121,7 +120,6 @@ func TestBranchesShareOneEvaluationOfABlock(t *testing.T) {
 		column := scalar.NewColumn(scalar.Source{}, projectedColumn, types.Int)
 		first := scalar.Expr{Op: scalar.Apply, Type: types.Int, Func: f, Args: []*scalar.Expr{column}}
 		second := first
-		second.RefusesMargins = c.refusesMargins
 		project(true, []projection{{expr: &first}, {expr: &second}}, []int64{1, 2})
 		if calls != c.want {
 			t.Errorf("%s: %d evaluations, want %d", c.name, calls, c.want)

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/rel"
@@ -52,7 +52,7 @@ func (n *rowNamer) name(key []byte, row []value.Value, isRead func(column int) b
 	}
 	text := ""
 	if len(sources) > 0 {
-		text = humanize.And(sources)
+		text = phrase.And(sources)
 	}
 	var fields []string
 	for k, c := range n.columns[:len(row)] {

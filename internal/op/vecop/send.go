@@ -196,7 +196,7 @@ func (s *sendStep) run(sel []int32) []int32 {
 			l.keys = value.AppendKeyInt(l.keys, out.spread.task(s, int(i)))
 		} else {
 			for n, c := range s.keys {
-				l.keys = s.t.appendKeyAs(l.keys, c, int(i), keyColumnType(s.key, n, c))
+				l.keys = appendKeyAs(l.keys, c, int(i), keyColumnType(s.key, n, c))
 				if out.sliding != nil && n == 0 {
 					l.keys = appendWindowEnd(l.keys, out.sliding, c, int(i))
 				}
@@ -267,7 +267,7 @@ func (p *spreader) task(s *sendStep, row int) int64 {
 	}
 	p.hash = p.hash[:0]
 	for _, c := range s.keys {
-		p.hash = s.t.appendKeyAs(p.hash, c, row, c.Type)
+		p.hash = appendKeyAs(p.hash, c, row, c.Type)
 	}
 	if len(s.keys) == 0 {
 		// The location of the record and the row's number within it do not depend on batch boundaries.

@@ -45,7 +45,7 @@ func (c *sinkRecords) begin(tc *plan.TaskContext) {
 		tc.Sinks[c.sink] = &sink.Buffer{}
 	}
 	c.out, c.sources = tc.Sinks[c.sink], c.sources[:0]
-	if c.order.Sorts && !tc.Legacy.OrdersByTask {
+	if c.order.Sorts {
 		c.unsent.Records = c.unsent.Records[:0]
 		c.orderKeys.truncate(0)
 		c.sorter.Exchange = c.order.exchange

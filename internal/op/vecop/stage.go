@@ -246,7 +246,7 @@ func (s *shuffleStage) readForwarded(b []byte) (at int64, err error) {
 	if b, err = s.ref.Read(b); err == nil && s.timed {
 		at, b, err = readVarint(b)
 	}
-	if err == nil && s.inherits() {
+	if err == nil && s.carries {
 		r := enc.NewReader(b)
 		s.orderKey = r.Bytes()
 		b, err = r.Rest(), r.Err()
@@ -269,7 +269,7 @@ func (s *shuffleStage) emit(key []byte, at int64) error {
 	if s.timed {
 		s.times = append(s.times, at)
 	}
-	if s.inherits() {
+	if s.carries {
 		s.inherited.add(s.orderKey)
 	}
 	return s.add(key, s.ref, s.rowIdentity)

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/stages"
@@ -103,7 +103,7 @@ func (s *aggregateStage) decode(key, cells []byte) (err error) {
 	if n := len(s.values) - keyStart; n != len(s.of.Key) {
 		return fmt.Errorf("%d columns in a key of %d", n, len(s.of.Key))
 	}
-	if s.values, err = agg.Results(s.values, cells); err != nil {
+	if s.values, err = aggcell.Results(s.values, cells); err != nil {
 		return err
 	}
 	if n := len(s.values) - rowStart; n != len(s.columns) {

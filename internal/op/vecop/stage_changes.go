@@ -44,7 +44,7 @@ func (s latestStage) Row(key, row []byte) error { return s.Version(key, row, all
 func (s latestStage) Compare(old, row []byte) plan.RowChanges {
 	tc := s.pairs.t.tc
 	rejectsEachVersion := tc.OnBad != plan.Stop || len(tc.StepPolicies) > 0
-	if rejectsEachVersion || tc.Legacy.RunsUnreadUpdates {
+	if rejectsEachVersion {
 		return allChanges
 	}
 	return changesBetween(old, row) & s.needs

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/keytable"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -174,7 +174,7 @@ func (s *lookupStage) decode(key, b []byte) (err error) {
 	if s.latest {
 		err = s.decodeValues(b)
 	} else {
-		s.decoded, err = agg.Results(s.decoded, b)
+		s.decoded, err = aggcell.Results(s.decoded, b)
 	}
 	if err == nil && len(s.decoded) != s.width {
 		err = fmt.Errorf("%d columns in a row of %d", len(s.decoded), s.width)

@@ -25,7 +25,7 @@ type staticTable struct {
 	KeyTypes []string       // the types of the keys, as keyTypeOf names them
 	// whole has the rows whose untyped key holds a whole float or decimal, by the key that has an int in its place.
 	whole map[string]int32
-	// Conflict is the error for two such keys that are equal, which the initial semantics allow.
+	// Conflict is the error for two such keys that are equal. It stops the batches that look the table up.
 	Conflict error
 }
 
@@ -151,13 +151,6 @@ func keyTypesOf(keys *vec.Column, rows int) (all []string) {
 		}
 	}
 	return all
-}
-
-// Initial returns the table as the initial semantics read it: 2 and 2.0 are different keys.
-func (t *staticTable) Initial() *staticTable {
-	initial := *t
-	initial.whole = nil
-	return &initial
 }
 
 // keyTypeWarning is the warning for a key that finds no row because the keys of a table have another type.

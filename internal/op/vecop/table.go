@@ -42,10 +42,7 @@ func (s *tableLookupStep) begin(tc *plan.TaskContext) {
 		s.t.widen(s.lookup.Reads[i].ID, table.Widest[from])
 	}
 	s.table = table
-	switch {
-	case !s.t.mergesNumbers():
-		s.table = table.Initial()
-	case table.Conflict != nil:
+	if table.Conflict != nil {
 		s.t.unusable = table.Conflict
 	}
 }
@@ -61,7 +58,7 @@ func (s *tableLookupStep) run(sel []int32) []int32 {
 		if s.keys.IsNull(int(r)) {
 			continue // null equals nothing
 		}
-		s.encoded = s.t.appendKeyAs(s.encoded[:0], &s.keys, int(r), as)
+		s.encoded = appendKeyAs(s.encoded[:0], &s.keys, int(r), as)
 		if n, ok := s.table.Find(s.encoded); ok {
 			s.hits[r] = n
 		}

@@ -16,7 +16,7 @@ type task struct {
 	compiler
 	stage     *stages.Stage
 	costs     blockCosts
-	expands   bool                 // see expandsRecords
+	expands   bool                 // the stage can turn a record into much more data, and so can reach the memory limits
 	widest    map[rel.ColumnID]int // see newBlockCosts
 	blockRows int                  // at most BlockRows
 	// sendsLast says that another task shares the context, and that all its deltas must come before those of this one.

@@ -1,13 +1,9 @@
 package vecop
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/cmdline"
-	"github.com/tridentd/tridentd/internal/base/phrase"
-	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/op/decode"
 	"github.com/tridentd/tridentd/internal/op/keycheck"
@@ -31,16 +27,6 @@ func CheckRecordKeys(p *plan.Plan, s *plan.Source) {
 		if in.primaryKey != nil {
 			in.keyCheck = keycheck.NewReporter(slot)
 		}
-	})
-}
-
-// DoubtRecordKeys is for a source whose earlier record keys were not checked. Its tombstones remain bad records, and
-// their error suggests a migration.
-func DoubtRecordKeys(s *plan.Source) {
-	configureInput(s, func(in *recordInput) {
-		in.uncheckedKeys = phrase.WithRemedy(errors.New("the keys of earlier records were not checked"),
-			phrase.Of("to let tombstones delete by their keys, %s; or, if all records are keyed by the primary key, "+
-				"add the option tombstone_keys = 'trust'", remedy.Migrate(cmdline.Rebuild.Set(s.ID))))
 	})
 }
 
@@ -77,14 +63,9 @@ func (in *recordInput) newPrimaryKey() *decode.PrimaryKey {
 	return decode.NewPrimaryKey(in.format, columns, &in.mem)
 }
 
-// readsPrimaryKey reports whether the tombstones of this batch get their primary key from the record's key.
-func (in *recordInput) readsPrimaryKey() bool {
-	return in.primaryKey != nil && !in.t.tc.Legacy.IgnoresTombstoneKeys
-}
-
 // checkRecordKeys reports the tombstones of a block, and the decoded records that are not keyed by their primary key.
 func (in *recordInput) checkRecordKeys(records []batch.Record, decoded []int32) error {
-	if len(in.deleted) > 0 && in.readsPrimaryKey() {
+	if len(in.deleted) > 0 && in.primaryKey != nil {
 		if err := in.keyCheck.Report(keycheck.Tombstone, records[in.deleted[0]].Offset); err != nil {
 			return err
 		}

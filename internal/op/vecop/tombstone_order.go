@@ -8,23 +8,18 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// declareTombstoneOrder declares plan.TombstoneOrder if a table can get tombstones, and sets plan.AsOf.Tombstones for
-// each such table with a history.
-func (c compiler) declareTombstoneOrder(g *stages.Graph, p *plan.Plan) {
+// markTombstones sets plan.AsOf.Tombstones for each table with a history that can get tombstones.
+func (c compiler) markTombstones(g *stages.Graph, p *plan.Plan) {
 	for _, x := range g.Operators {
 		table, ok := x.Node.(*rel.Latest)
-		if !ok || !table.Tombstones || table.Captured || table.Replicated {
+		if !ok || !table.Tombstones || table.Captured || table.Replicated || table.History == 0 {
 			continue
 		}
 		sendsTombstones := func(s *stages.Stage) bool {
 			i := slices.Index(g.Sources, s)
 			return i >= 0 && !p.Sources[i].ReadsFiles && !c.format(s.Scan).Plain()
 		}
-		if !slices.ContainsFunc(x.Feeders, sendsTombstones) {
-			continue
-		}
-		p.Correct(plan.TombstoneOrder)
-		if table.History > 0 {
+		if slices.ContainsFunc(x.Feeders, sendsTombstones) {
 			p.Exchanges[x.ChangeSlot()].OwnState().AsOf.Tombstones = true
 		}
 	}

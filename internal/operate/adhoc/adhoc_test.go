@@ -18,7 +18,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/adhoc/execute"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/spec"
@@ -58,7 +57,7 @@ func must[T any](v T, err error) T {
 }
 
 func newWorld(t *testing.T) *world {
-	pl := must(released.Unwrap(must(spec.Parse("p.yaml", []byte(pipeline), spec.Options{})).Plan()))
+	pl := must(must(spec.Parse("p.yaml", []byte(pipeline), spec.Options{})).Plan())
 	var records []batch.Record
 	for id := range size {
 		at := time.Date(2026, 1, 1, 0, 0, 0, 400*id, time.UTC).Format(time.RFC3339Nano)

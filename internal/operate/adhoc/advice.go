@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -48,7 +48,7 @@ func (e *Engine) Advice() (all []string) {
 		for _, x := range t.rows.MissingIndexes() {
 			if statement, ok := createIndex(view, x.Columns); ok && x.Scans >= scansForAdvice {
 				all = append(all, fmt.Sprintf("%s: %d reads have scanned about %s for a few; add this to %s, and reload: %s",
-					view.Label(), x.Scans, humanize.Count(x.Rows, "row", "rows"), c.outline.File, statement))
+					view.Label(), x.Scans, phrase.Count(x.Rows, "row", "rows"), c.outline.File, statement))
 			}
 		}
 	}

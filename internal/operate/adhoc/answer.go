@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/atleast"
 	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/quota"
 	"github.com/tridentd/tridentd/internal/base/spill"
+	"github.com/tridentd/tridentd/internal/base/staleness"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
@@ -69,7 +69,7 @@ func (e *Engine) compute(ctx context.Context, request query.SQLRequest, r *resul
 		return err
 	}
 	snap = rewound.Snapshot
-	if err := atleast.Check(ctx, snap.Txid()); err != nil {
+	if err := staleness.CheckAtLeast(ctx, snap.Txid()); err != nil {
 		return err
 	}
 	now := time.Now()

@@ -8,7 +8,6 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/spec"
@@ -32,7 +31,7 @@ func account(id, balance int) batch.Record {
 
 // runBank runs a pipeline over some batches of accounts.
 func runBank(t testing.TB, text string, db *pebblestate.DB, batches ...[]batch.Record) *query.Answers {
-	pl := must(released.Unwrap(must(spec.Parse("p.sql", []byte(text), spec.Options{})).Plan()))
+	pl := must(must(spec.Parse("p.sql", []byte(text), spec.Options{})).Plan())
 	var steps []scripted.Step
 	for _, records := range batches {
 		steps = append(steps, scripted.Step{Records: map[batch.Partition][]batch.Record{{Source: "accounts", Topic: "accounts"}: records}})

@@ -9,7 +9,6 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/spec"
 )
@@ -33,7 +32,7 @@ CREATE MATERIALIZED VIEW orders AS SELECT 7 AS id;
 `
 
 func TestPlainViews(t *testing.T) {
-	pl := must(released.Unwrap(must(spec.Parse("p.sql", []byte(withPlainViews), spec.Options{})).Plan()))
+	pl := must(must(spec.Parse("p.sql", []byte(withPlainViews), spec.Options{})).Plan())
 	records := map[batch.Partition][]batch.Record{
 		{Source: "orders", Topic: "orders"}: {
 			{Value: []byte(`{"id":1,"at":"2026-01-01T14:00:00Z"}`)}, {Value: []byte(`{"id":2,"at":"2026-01-01T15:30:00Z"}`)},

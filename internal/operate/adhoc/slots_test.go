@@ -12,9 +12,8 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/cluster/share"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
-	"github.com/tridentd/tridentd/internal/plan/released"
-	"github.com/tridentd/tridentd/internal/runtime/cluster/share"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -50,7 +49,7 @@ type slotWorld struct {
 
 // newSlotWorld runs a pipeline over 5,000 accounts.
 func newSlotWorld(t *testing.T, file, text string) *slotWorld {
-	pl := must(released.Unwrap(must(spec.Parse(file, []byte(text), spec.Options{})).Plan()))
+	pl := must(must(spec.Parse(file, []byte(text), spec.Options{})).Plan())
 	w := &slotWorld{world: world{T: t, answers: query.NewAnswers(pl)}}
 	home := func(name string, key []byte) int { return w.homes[name](key) }
 	remote := share.NewRemote(slotCount, home, w.serve)

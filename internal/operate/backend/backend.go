@@ -15,15 +15,15 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/console"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/base/atleast"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/quota"
-	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/base/staleness"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/run"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
+	"github.com/tridentd/tridentd/internal/server/console"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -31,6 +31,7 @@ import (
 // Backend adapts a running pipeline to the server.
 type Backend struct {
 	h    *engine.Handle
+	run  *run.Supervisor // of h
 	stop func()
 	file *File        // nil unless the pipeline was read from one
 	log  hclog.Logger // of reloads; set with file
@@ -67,10 +68,10 @@ var _ interface {
 
 // New returns the backend of a run. stop requests a shutdown. The caller closes the backend after its server.
 func New(h *engine.Handle, stop func()) *Backend {
-	b := &Backend{h: h, stop: stop, sampler: startSampler(h)}
+	b := &Backend{h: h, run: run.Of(h), stop: stop, sampler: startSampler(h)}
 	b.budget = query.NewBudget(h.MemoryLimit())
 	b.unwatch = b.watchStaleness()
-	run.ServeReports(h.Supervisor(), b.report)
+	run.Of(h).ServeReports(b.report)
 	return b
 }
 
@@ -79,7 +80,7 @@ func New(h *engine.Handle, stop func()) *Backend {
 type ownStore struct{ h *engine.Handle }
 
 func (s ownStore) Checkpoint(ctx context.Context, dir string) (batch.Txid, error) {
-	run.FetchBases(ctx, s.h.Supervisor())
+	run.Of(s.h).FetchBases(ctx)
 	txid, err := s.h.Checkpoint(ctx, dir)
 	if err == nil || batch.CodeOf(err) != batch.CodeUnavailable {
 		return txid, err
@@ -106,7 +107,7 @@ func NewHandler(h *engine.Handle, cfg server.Config) (_ http.Handler, closeHandl
 		b.Close()
 		return nil, nil, err
 	}
-	remove := h.Supervisor().AddReader(srv)
+	remove := run.Of(h).AddReader(srv)
 	return srv.Handler(), func() {
 		remove()
 		srv.EndReads()
@@ -117,17 +118,17 @@ func NewHandler(h *engine.Handle, cfg server.Config) (_ http.Handler, closeHandl
 
 // forClient gives a usage error the code that the server answers with status 400.
 func forClient(err error) error {
-	if _, coded := errors.AsType[*batch.Error](err); usage.Is(err) && !coded {
+	if _, coded := errors.AsType[*batch.Error](err); cmdline.IsUsageError(err) && !coded {
 		return batch.NewError(batch.Permanent, batch.CodeConfiguration, "", err, "")
 	}
 	return err
 }
 
 // Speller lets the server spell errors for the running version of the pipeline.
-func (b *Backend) Speller() phrase.Speller { return run.PlanOf(b.h.Supervisor()).Speller() }
+func (b *Backend) Speller() phrase.Speller { return b.run.Plan().Speller() }
 
 func notFound(format string, args ...any) error {
-	return server.NotFound(forClient(usage.Errorf(format, args...)))
+	return server.NotFound(forClient(cmdline.UsageErrorf(format, args...)))
 }
 
 // Status implements server.Backend.
@@ -137,7 +138,7 @@ func (b *Backend) Status(ctx context.Context) server.Status {
 	st.Paused, st.Cluster = paused, clusterOf(b.h.Cluster())
 	st.Held = b.stopped.Load()
 	st.Warnings = slices.Concat(st.Warnings, b.advice())
-	st.Drift = run.Drift(ctx, b.h.Supervisor()).Causes
+	st.Drift = b.run.Drift(ctx).Causes
 	if master := masterSummary(b.h); master != nil {
 		st.Cluster.MasterStatus = &master.Status
 		if len(master.Status.Slow) > 0 { // it covers all slots
@@ -238,7 +239,7 @@ func (b *Backend) Call(ctx context.Context, c server.QueryCall, w server.RowWrit
 	if err := reader.Check(v.answers.SourcesOf(q.States...)); err != nil {
 		return err
 	}
-	return call.Answer(atleast.With(ctx, c.AtLeast), v.answers, snap, b.h.Entries, w)
+	return call.Answer(staleness.WithAtLeast(ctx, c.AtLeast), v.answers, snap, b.h.Entries, w)
 }
 
 // Stop implements server.Backend.
@@ -255,17 +256,17 @@ func (b *Backend) Positions(ctx context.Context) (txstate.Snapshot, error) {
 
 // CheckpointPlaced answers server.Client.CheckpointPlaced.
 func (b *Backend) CheckpointPlaced(ctx context.Context, dir string) (batch.Txid, error) {
-	return run.CheckpointPlaced(ctx, b.h.Supervisor(), dir)
+	return b.run.CheckpointPlaced(ctx, dir)
 }
 
 // Checkpoint implements server.Checkpointer.
 func (b *Backend) Checkpoint(ctx context.Context, dir string) (batch.Txid, error) {
-	run.FetchBases(ctx, b.h.Supervisor())
+	b.run.FetchBases(ctx)
 	return b.h.Checkpoint(ctx, dir)
 }
 
 // Hanging returns an error if the process should be restarted.
-func (b *Backend) Hanging() error { return run.Hanging(b.h.Supervisor()) }
+func (b *Backend) Hanging() error { return b.run.Hanging() }
 
 // WaitFor blocks until the process has a txid, the run has ended or ctx is done.
 func (b *Backend) WaitFor(ctx context.Context, txid batch.Txid) error { return b.h.WaitFor(ctx, txid) }

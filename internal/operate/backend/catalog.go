@@ -2,7 +2,7 @@ package backend
 
 import (
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 )
 
 // Catalog implements server.Cataloger.

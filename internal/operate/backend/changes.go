@@ -11,8 +11,8 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/run"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/pebblestate"
-	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -33,7 +33,7 @@ func (b *Backend) Watch(ctx context.Context, sel server.Selection, limit int) (s
 		o := run.WatchOptions{State: v.schema.Name, MaxBytes: watchBytes}
 		o.From, o.To = v.Bounds()
 		feed.view = v
-		feed.watcher, err = b.h.Supervisor().Watch(o)
+		feed.watcher, err = b.run.Watch(o)
 		return err
 	})
 	if err != nil {

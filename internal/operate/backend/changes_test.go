@@ -10,9 +10,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/run"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/spec"
 )
 
@@ -31,10 +30,10 @@ func reloadable(t *testing.T, text string) (w *world, reload func(text string)) 
 		w.Helper()
 		file, err := spec.Parse("shop.sql", []byte(text), spec.Options{Dir: dir})
 		w.check(err)
-		p, err := released.Unwrap(file.Plan())
+		p, err := file.Plan()
 		w.check(err)
-		w.check(run.CheckReload(t.Context(), w.h.Supervisor(), p))
-		_, err = run.Reload(t.Context(), w.h.Supervisor(), p, func(string) {})
+		w.check(run.Of(w.h).CheckReload(t.Context(), p))
+		_, err = run.Of(w.h).Reload(t.Context(), p, func(string) {})
 		w.check(err)
 	}
 }

@@ -16,7 +16,8 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/emitter/gen"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/runtime/run"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -49,7 +50,7 @@ func withOperators(p *engine.Pipeline) {
 func newComputedWorld(t *testing.T) *world {
 	const sales = 20
 	w := startWorld(t, withOperators, sales, time.Hour)
-	w.await("the input is processed", func() bool { return w.h.Supervisor().Profile().Records == sales+bids })
+	w.await("the input is processed", func() bool { return run.Of(w.h).Profile().Records == sales+bids })
 	w.pause()
 	return w
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/internal/runtime/query"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 )
 
 func TestSharedOperatorsAreChargedInEqualParts(t *testing.T) {

@@ -17,9 +17,9 @@ import (
 	"github.com/tridentd/tridentd/emitter/gen"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/replay"
-	"github.com/tridentd/tridentd/server"
 )
 
 // checkRemoved checks that the batch in which cy's first window expired has removed that row.

@@ -15,7 +15,8 @@ import (
 	_ "github.com/tridentd/tridentd/adhoc"
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/runtime/run"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/spec"
 )
 
@@ -39,10 +40,10 @@ func startPrices(t *testing.T) (w *world, order func(record string)) {
 	w.start(engine.Wrap(pl))
 	return w, func(record string) {
 		w.Helper()
-		read := w.h.Supervisor().Profile().Records
+		read := run.Of(w.h).Profile().Records
 		_, err := orders.WriteString(record + "\n")
 		w.check(err)
-		w.await("the order is processed", func() bool { return w.h.Supervisor().Profile().Records > read })
+		w.await("the order is processed", func() bool { return run.Of(w.h).Profile().Records > read })
 	}
 }
 

@@ -9,13 +9,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/change/definition"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/run"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/pebblestate"
-	"github.com/tridentd/tridentd/server"
 )
 
 // Graph implements server.Monitor.
@@ -28,7 +28,7 @@ func (b *Backend) Graph(ctx context.Context) server.Graph {
 
 func (b *Backend) ownGraph(ctx context.Context) server.Graph {
 	before, now := b.sampler.oldest(), b.sampler.read(b.h)
-	g := graphOf(before, now, run.DiskBytesOf(ctx, b.h.Supervisor(), now.Profile))
+	g := graphOf(before, now, b.run.DiskBytes(ctx, now.Profile))
 	sizes := b.stateSizes(ctx)
 	for i := range g.Nodes {
 		n := &g.Nodes[i]
@@ -250,7 +250,7 @@ func (g *grapher) attachUnreached() {
 		}
 	}
 	for _, f := range d.Flows {
-		if kind, name := plan.SubjectOf(f); kind == "sink" {
+		if kind, name := f.Subject(); kind == "sink" {
 			attach("sink:"+name, f.Sources)
 		}
 	}

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/usage"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -148,6 +148,6 @@ func (b *Backend) position(ctx context.Context, in server.PartitionFilter) (p tx
 	case 1:
 		return all[0], nil
 	}
-	return p, forClient(usage.Errorf("%d partitions match, such as %s and %s: pass source, topic and partition",
+	return p, forClient(cmdline.UsageErrorf("%d partitions match, such as %s and %s: pass source, topic and partition",
 		len(all), all[0].Partition, all[1].Partition))
 }

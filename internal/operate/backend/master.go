@@ -8,7 +8,7 @@ import (
 
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/runtime/run"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 )
 
 // Only the master of a cluster sees batches, sources and sinks, so the other workers show its reports. They hear its
@@ -62,7 +62,7 @@ func (b *Backend) report(ctx context.Context, about string) ([]byte, error) {
 // masterSummary returns the last summary of a master in another process, or nil. It does no I/O.
 func masterSummary(h *engine.Handle) *summary {
 	var s summary
-	if json.Unmarshal(run.MasterSummary(h.Supervisor()), &s) != nil {
+	if json.Unmarshal(run.Of(h).MasterSummary(), &s) != nil {
 		return nil
 	}
 	s.Status.Uptime = max(0, time.Since(s.Status.Started).Seconds())
@@ -71,11 +71,11 @@ func masterSummary(h *engine.Handle) *summary {
 
 // askMaster reads the report of a master in another process into v, and reports whether there was one.
 func (b *Backend) askMaster(ctx context.Context, about string, v any) bool {
-	if run.MasterSummary(b.h.Supervisor()) == nil {
+	if b.run.MasterSummary() == nil {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	body, err := run.AskMaster(ctx, b.h.Supervisor(), about)
+	body, err := b.run.AskMaster(ctx, about)
 	return err == nil && json.Unmarshal(body, v) == nil
 }

@@ -9,8 +9,7 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
-	"github.com/tridentd/tridentd/internal/runtime/run"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -138,7 +137,7 @@ func (b *Backend) Findings(ctx context.Context) []server.Finding {
 	status.ImpairedViews = b.ImpairedViews(ctx)
 	found := datadir.ExamineRunning(ctx, t, &status, doctorTimeout)
 	if status.Ready && t.Plan.InSQL {
-		gains, err := run.Gains(ctx, b.h.Supervisor())
+		gains, err := b.run.Gains(ctx)
 		found = append(found, datadir.PlanFindings(t.Plan, gains, err)...)
 	}
 	for _, f := range found {

@@ -17,7 +17,7 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 )
 
-// document checks requests and responses against server/openapi.yaml. A field that it does not describe is an error.
+// document checks requests and responses against internal/server/openapi.yaml. A field that it does not describe is an error.
 type document struct {
 	root map[string]any
 	mux  *http.ServeMux // finds the operation of a request
@@ -27,7 +27,7 @@ type document struct {
 }
 
 var contract = sync.OnceValue(func() *document {
-	text, err := os.ReadFile("../../../server/openapi.yaml")
+	text, err := os.ReadFile("../../server/openapi.yaml")
 	if err == nil {
 		text, err = yaml.YAMLToJSON(text)
 	}

@@ -11,9 +11,8 @@ import (
 
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
-	"github.com/tridentd/tridentd/internal/runtime/run"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/savepoint"
-	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -25,27 +24,27 @@ func (b *Backend) Resume() { b.h.Resume() }
 
 // Resync implements server.Resyncer.
 func (b *Backend) Resync(ctx context.Context, tables []string) ([]string, error) {
-	s := b.h.Supervisor()
-	sources, err := datadir.ReplicatedSources(run.PlanOf(s), tables)
+	s := b.run
+	sources, err := datadir.ReplicatedSources(s.Plan(), tables)
 	if err != nil {
 		return nil, forClient(err)
 	}
-	return sources, run.Resync(ctx, s, sources)
+	return sources, s.Resync(ctx, sources)
 }
 
 // DeleteKeys serves the route that deletes keys from a state.
 func (b *Backend) DeleteKeys(ctx context.Context, state string, d server.KeyDeletion) (server.DeletedKeys, error) {
-	return run.DeleteKeys(ctx, b.h.Supervisor(), state, d)
+	return b.run.DeleteKeys(ctx, state, d)
 }
 
 // CompareTables implements server.TableComparer.
 func (b *Backend) CompareTables(ctx context.Context, tables []string) (all []server.TableComparison, _ error) {
-	s := b.h.Supervisor()
-	sources, err := datadir.ReplicatedSources(run.PlanOf(s), tables)
+	s := b.run
+	sources, err := datadir.ReplicatedSources(s.Plan(), tables)
 	if err != nil {
 		return nil, forClient(err)
 	}
-	verified, err := run.VerifyTables(ctx, s, sources)
+	verified, err := s.VerifyTables(ctx, sources)
 	for _, v := range verified {
 		all = append(all, server.TableComparison(v))
 	}
@@ -54,14 +53,14 @@ func (b *Backend) CompareTables(ctx context.Context, tables []string) (all []ser
 
 // PauseMaster implements server.Worker.
 func (b *Backend) PauseMaster(ctx context.Context, paused bool) error {
-	return b.h.Supervisor().PauseMaster(ctx, paused)
+	return b.run.PauseMaster(ctx, paused)
 }
 
 // StandingBy implements server.Replica.
-func (b *Backend) StandingBy() bool { return b.h.Supervisor().StandingBy() }
+func (b *Backend) StandingBy() bool { return b.run.StandingBy() }
 
 // ServesWhileMigrating serves the route readyz.
-func (b *Backend) ServesWhileMigrating() bool { return run.ServesWhileMigrating(b.h.Supervisor()) }
+func (b *Backend) ServesWhileMigrating() bool { return b.run.ServesWhileMigrating() }
 
 // Savepoints implements server.Operator.
 func (b *Backend) Savepoints(ctx context.Context) (server.Savepoints, error) {

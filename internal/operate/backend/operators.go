@@ -5,14 +5,14 @@ import (
 
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/run"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 )
 
 // Operators implements server.Profiler.
 func (b *Backend) Operators(ctx context.Context) []server.OperatorStats {
-	profile := run.LiveProfileOf(b.h.Supervisor())
-	sizes := run.DiskBytesOf(ctx, b.h.Supervisor(), profile)
-	hot := run.HotKeysOf(b.h.Supervisor(), profile.Plan)
+	profile := b.run.LiveProfile()
+	sizes := b.run.DiskBytes(ctx, profile)
+	hot := b.run.HotKeys(profile.Plan)
 	all := []server.OperatorStats{}
 	for _, op := range run.OperatorsIn(profile) {
 		s := statsOf(&op, sizes)

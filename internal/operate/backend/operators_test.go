@@ -12,7 +12,8 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/emitter/gen"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/runtime/run"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/window"
 )
 
@@ -58,7 +59,7 @@ func (w *world) metric(name string, labels ...string) float64 {
 // startWithOperators returns a paused world that has processed 60 records of each source.
 func startWithOperators(t *testing.T) *world {
 	w := startWorld(t, addOperators, 60, time.Hour)
-	w.await("the input is processed", func() bool { return w.h.Supervisor().Profile().Records == 120 })
+	w.await("the input is processed", func() bool { return run.Of(w.h).Profile().Records == 120 })
 	w.pause()
 	return w
 }
@@ -172,7 +173,7 @@ func TestMetricOfAMissingWatermark(t *testing.T) {
 		byUser := engine.GroupByWindow(timed, window.Tumbling(time.Minute), func(s sale) string { return s.User }, "user")
 		engine.Aggregate(byUser, "never", agg.Count[sale]("n"))
 	}, 2, time.Hour)
-	w.await("the input is processed", func() bool { return w.h.Supervisor().Profile().Records == 3 })
+	w.await("the input is processed", func() bool { return run.Of(w.h).Profile().Records == 3 })
 	w.equal("the watermark is missing", w.metric("tridentd_watermark_missing", "bad"), 1)
 	w.equal("and has no time", w.metric("tridentd_watermark_timestamp_seconds", "bad"), -1)
 }

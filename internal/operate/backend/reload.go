@@ -15,7 +15,7 @@ import (
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/run"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 )
 
 // Follow makes the backend reload the pipeline from f, and log each reload. It must be called before the backend serves.
@@ -50,13 +50,13 @@ func (b *Backend) Reload(ctx context.Context) (server.Reload, error) {
 	f.Supersede()
 	f.reloading.Lock()
 	defer f.reloading.Unlock()
-	content, was := f.Content(), run.PlanOf(b.h.Supervisor())
+	content, was := f.Content(), b.run.Plan()
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer cancel(nil)
 	f.beginReload(content, cancel)
 	result, err := b.reload(ctx, content)
 	err = was.Speller().Error(err)
-	adopted := run.PlanOf(b.h.Supervisor()).AsWritten() != was.AsWritten()
+	adopted := b.run.Plan().AsWritten() != was.AsWritten()
 	if err != nil && !adopted {
 		err = cmp.Or(context.Cause(ctx), err)
 	}
@@ -80,19 +80,19 @@ func (b *Backend) Reload(ctx context.Context) (server.Reload, error) {
 const checkTimeout = 20 * time.Second
 
 func (b *Backend) reload(ctx context.Context, content Content) (server.Reload, error) {
-	f, s := b.file, b.h.Supervisor()
+	f, s := b.file, b.run
 	f.setProgress("checking the file")
-	was := run.PlanOf(s)
+	was := s.Plan()
 	p, err := f.read()
 	if err != nil {
 		return server.Reload{}, err
 	}
 	p.Caller = was.Caller
-	if err := run.CheckReload(ctx, s, p); err != nil {
+	if err := s.CheckReload(ctx, p); err != nil {
 		return server.Reload{}, err
 	}
 	if content == f.Running() && p.Sum() == was.AsWritten().Sum() && len(p.Statics) == 0 { // static tables are read again
-		return server.Reload{Changes: run.RetrySuspended(s)}, nil
+		return server.Reload{Changes: s.RetrySuspended()}, nil
 	}
 	settings := run.ChangedSettings(was.AsWritten(), p)
 	status, checked := b.Status(ctx), settings
@@ -102,7 +102,7 @@ func (b *Backend) reload(ctx context.Context, content Content) (server.Reload, e
 	if err := datadir.CheckConnectors(ctx, b.targetOf(p), &status, checked, checkTimeout); err != nil {
 		return server.Reload{}, err
 	}
-	done, err := run.Reload(ctx, s, p, f.setProgress)
+	done, err := s.Reload(ctx, p, f.setProgress)
 	result := server.Reload{Txid: done.Txid, Changes: done.Changes}
 	for _, path := range settings {
 		if section, _, _ := strings.Cut(path, "."); !slices.Contains(describedSections, section) {
@@ -113,7 +113,7 @@ func (b *Backend) reload(ctx context.Context, content Content) (server.Reload, e
 		result.Changes = append(result.Changes, "the timeouts of views: changed")
 	}
 	if err == nil {
-		result.Changes = append(result.Changes, run.RetrySuspended(s)...)
+		result.Changes = append(result.Changes, s.RetrySuspended()...)
 	}
 	if done.Stalled != nil {
 		result.Stalled = server.ErrorStatusOf(p.Speller().Error(done.Stalled), time.Now())

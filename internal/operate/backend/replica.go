@@ -67,7 +67,7 @@ func readFollowed(ctx context.Context, h *engine.Handle, before *followed) *foll
 	if err != nil {
 		return nil
 	}
-	f := &followed{head: head, totals: exec.NewProfile(run.PlanOf(h.Supervisor()))}
+	f := &followed{head: head, totals: exec.NewProfile(run.Of(h).Plan())}
 	from, counts := max(head.Txid, 1), before != nil && before.head.Txid <= head.Txid
 	if counts {
 		f.last, f.totals = before.last, cloneTotals(before.totals)
@@ -84,7 +84,7 @@ func readFollowed(ctx context.Context, h *engine.Handle, before *followed) *foll
 			}
 		}
 	}
-	f.times = watermark.StoredOverview(run.PlanOf(h.Supervisor()), head.Positions, f.last)
+	f.times = watermark.StoredOverview(run.Of(h).Plan(), head.Positions, f.last)
 	return f
 }
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 )
 
 // Restart reads the file of a stopped pipeline again, and prepares the store for it. Unless it fails, the pipeline then

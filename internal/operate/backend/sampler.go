@@ -12,7 +12,7 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/run"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -44,7 +44,7 @@ func (s *sampler) read(h *engine.Handle) reading {
 	if f := s.replica.get(); f != nil && h.Status().Role == engine.Standby {
 		return reading{at: time.Now(), Profile: f.totals, followed: true}
 	}
-	return reading{at: time.Now(), Profile: run.ProfileOf(h.Supervisor())}
+	return reading{at: time.Now(), Profile: run.Of(h).Profile()}
 }
 
 // baseline returns the totals to subtract from those of a later reading. They are zero if a new term has begun since.
@@ -58,7 +58,7 @@ func (r reading) baseline(later reading) exec.Profile {
 func startSampler(h *engine.Handle) *sampler {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	start := reading{at: h.Status().Began, Profile: exec.NewProfile(run.PlanOf(h.Supervisor()))}
+	start := reading{at: h.Status().Began, Profile: exec.NewProfile(run.Of(h).Plan())}
 	s := &sampler{readings: []reading{start}, stop: func() {
 		cancel()
 		running.Wait()

@@ -17,9 +17,8 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/run"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/spec"
 )
 
@@ -64,7 +63,7 @@ func (w *crowdWorld) run(views string) {
 	file, err := spec.Parse("shop.sql", []byte(people+views), spec.Options{Dir: w.dir})
 	w.check(err)
 	w.start(engine.FromSpec(file))
-	run.SetSlowAfter(w.h.Supervisor(), time.Nanosecond)
+	run.Of(w.h).SetSlowAfter(time.Nanosecond)
 }
 
 // runAway commits a first batch, and then adds the crowd.
@@ -79,7 +78,7 @@ func (w *crowdWorld) runAway(views string) {
 func (w *crowdWorld) planOf(views string) *plan.Plan {
 	file, err := spec.Parse("shop.sql", []byte(people+views), spec.Options{Dir: w.dir})
 	w.check(err)
-	p, err := released.Unwrap(file.Plan())
+	p, err := file.Plan()
 	w.check(err)
 	return p
 }
@@ -109,7 +108,7 @@ func (w *crowdWorld) awaitAnswer(query, part string) {
 // recoversWith reloads the pipeline, and checks that no row is lost or counted twice.
 func (w *crowdWorld) recoversWith(views string) {
 	w.Helper()
-	_, err := run.Reload(w.Context(), w.h.Supervisor(), w.planOf(views), func(string) {})
+	_, err := run.Of(w.h).Reload(w.Context(), w.planOf(views), func(string) {})
 	w.check(err)
 	w.check(w.h.WaitCaughtUp(w.Context()))
 	w.equal("the total", readView[struct{ N int }](w.world, "total")[0].N, crowd)
@@ -121,7 +120,7 @@ func (w *crowdWorld) beginReload(views string, progress func(string)) (giveUp fu
 	ctx, cancel := context.WithCancel(w.Context())
 	p, ended := w.planOf(views), make(chan error, 1)
 	go func() {
-		_, err := run.Reload(ctx, w.h.Supervisor(), p, progress)
+		_, err := run.Of(w.h).Reload(ctx, p, progress)
 		ended <- err
 	}()
 	return func() {
@@ -175,7 +174,7 @@ func TestASlowBatchEndsAtItsTimeout(t *testing.T) {
 	w := newCrowdWorld(t)
 	w.addCrowd()
 	w.run(twins + "SET batch.timeout = '1s';")
-	run.SetSlowAfter(w.h.Supervisor(), time.Hour)
+	run.Of(w.h).SetSlowAfter(time.Hour)
 	w.await("the batch is retried", func() bool {
 		st := w.h.Status()
 		retried := len(st.InFlight) > 0 && st.InFlight[0].Attempt.N > 1

@@ -8,18 +8,18 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/atleast"
 	"github.com/tridentd/tridentd/internal/base/quota"
+	"github.com/tridentd/tridentd/internal/base/staleness"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/run"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/pebblestate"
-	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/state"
 )
 
 func (b *Backend) newSQL(answers *query.Answers) query.SQL {
 	h := b.h
-	clustered := run.PlanOf(h.Supervisor()).Cluster != nil // only the master knows which batches are in flight
+	clustered := run.Of(h).Plan().Cluster != nil // only the master knows which batches are in flight
 	o := query.SQLOptions{Dir: h.Dir(), Busy: func() bool { return clustered || len(h.Status().InFlight) > 0 }}
 	o.Memory = b.budget
 	o.Costs = b.costs
@@ -64,7 +64,7 @@ func (b *Backend) SQL(ctx context.Context, q server.SQLQuery, w server.RowWriter
 	if warning != "" {
 		query.Warn(w, warning)
 	}
-	ctx = atleast.With(ctx, q.AtLeast)
+	ctx = staleness.WithAtLeast(ctx, q.AtLeast)
 	taken := func() (*pebblestate.Snapshot, error) { return snap, nil }
 	return withWarning(sql.Answer(ctx, query.SQLRequest{Text: q.Text, Snapshot: taken, Timeout: timeout, MaxRows: q.MaxRows}, w), warning)
 }

@@ -16,13 +16,13 @@ import (
 // Staleness implements query.Pipeline.
 func (b *Backend) Staleness(ctx context.Context, required bool) staleness.Report {
 	report := b.sourceStaleness(ctx, required)
-	report.Drift = run.Drift(ctx, b.h.Supervisor())
+	report.Drift = b.run.Drift(ctx)
 	return report
 }
 
 func (b *Backend) sourceStaleness(ctx context.Context, required bool) staleness.Report {
 	switch own := b.staleness.Report(); {
-	case len(own.Sources) > 0, !b.IsStandby() && run.PlanOf(b.h.Supervisor()).Cluster == nil:
+	case len(own.Sources) > 0, !b.IsStandby() && b.run.Plan().Cluster == nil:
 		return own
 	case required:
 		return b.relayed.get(ctx, relayEvery, reportTimeout)
@@ -36,7 +36,7 @@ func (b *Backend) sourceStaleness(ctx context.Context, required bool) staleness.
 func (b *Backend) watchStaleness() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	b.relayed = &relayed{ctx: ctx, next: b.relayReport}
-	b.staleness = run.NewStaleness(b.h.Supervisor())
+	b.staleness = run.NewStaleness(b.run)
 	stopWatching := b.staleness.Watch()
 	return func() {
 		cancel()
@@ -48,7 +48,7 @@ func (b *Backend) watchStaleness() (stop func()) {
 func (b *Backend) beginRead(ctx context.Context) *staleness.Reader {
 	r := staleness.FromContext(ctx)
 	if r.Limit == staleness.DefaultLimit {
-		r.Limit = run.PlanOf(b.h.Supervisor()).MaxStaleness
+		r.Limit = b.run.Plan().MaxStaleness
 	}
 	r.Report = b.Staleness(ctx, r.Limit > 0)
 	r.At = time.Now()

@@ -5,14 +5,14 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/quota"
-	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/internal/runtime/query"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/pebblestate"
-	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -58,7 +58,7 @@ func (v *version) findStored(ctx context.Context, snap *pebblestate.Snapshot, na
 		return t, err
 	}
 	if t, err = v.answers.StoredTable(snap, name); err != nil {
-		return nil, forClient(usage.Errorf("the rows of %s are computed when they are read, so it has no recorded changes", phrase.Stream(name)))
+		return nil, forClient(cmdline.UsageErrorf("the rows of %s are computed when they are read, so it has no recorded changes", phrase.Stream(name)))
 	}
 	return t, nil
 }
@@ -119,7 +119,7 @@ func (b *Backend) withView(ctx context.Context, find finder, sel server.Selectio
 	v.Containing(sel.Contains)
 	if v.table.Stream != nil { // its rows need not be in key order
 		if sel.Until != nil {
-			return forClient(usage.Errorf("until does not apply to %s, whose ids need not ascend", phrase.Stream(sel.State)))
+			return forClient(cmdline.UsageErrorf("until does not apply to %s, whose ids need not ascend", phrase.Stream(sel.State)))
 		}
 		v.start, sel.Cursor = sel.Cursor, nil
 	}

@@ -7,8 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/internal/runtime/run"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 )
 
 // ServeStopped keeps serving the committed data of a run that has failed, until release is called. The run must have ended.
@@ -16,7 +15,7 @@ func (b *Backend) ServeStopped() (release func()) {
 	b.stopped.Store(true)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	running.Go(func() { run.ServeStopped(ctx, b.h.Supervisor()) })
+	running.Go(func() { b.run.ServeStopped(ctx) })
 	running.Go(func() { b.culprit.Store(b.readCulprit(ctx, b.h.Wait())) })
 	return func() {
 		cancel()

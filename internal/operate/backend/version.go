@@ -10,9 +10,8 @@ import (
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/query"
-	"github.com/tridentd/tridentd/internal/runtime/run"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/pebblestate"
-	"github.com/tridentd/tridentd/server"
 )
 
 // version is what the backend derives from one plan of the run. A reload gives the run another plan.
@@ -39,18 +38,18 @@ func (v *version) isOf(a *query.Answers) bool { return v != nil && v.answers == 
 func (b *Backend) current() *version {
 	v, snap, err := b.read()
 	if err != nil {
-		return b.versionOf(run.ReadGateOf(b.h.Supervisor()).Own())
+		return b.versionOf(b.run.ReadGate().Own())
 	}
 	snap.Close() //nolint:errcheck // nothing was written
 	return v
 }
 
 // target returns the pipeline that the process runs, or would run as the leader.
-func (b *Backend) target() *datadir.Target { return b.targetOf(run.PlanOf(b.h.Supervisor())) }
+func (b *Backend) target() *datadir.Target { return b.targetOf(b.run.Plan()) }
 
 // read returns a snapshot as of the last commit, and the version that its states belong to. The caller closes the snapshot.
 func (b *Backend) read() (*version, *pebblestate.Snapshot, error) {
-	a, snap, err := run.Read(b.h.Supervisor())
+	a, snap, err := b.run.Read()
 	if err != nil {
 		return nil, nil, err
 	}

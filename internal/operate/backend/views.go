@@ -11,10 +11,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tridentd/tridentd/internal/base/staleness"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
+	"github.com/tridentd/tridentd/internal/change/definition"
 	"github.com/tridentd/tridentd/internal/runtime/query"
-	"github.com/tridentd/tridentd/internal/runtime/run"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 )
 
 // This file reports the rows of tridentd.views in the status and as a metric. doctor and the console read the status.
@@ -37,8 +36,8 @@ type viewStatuses struct {
 
 // viewStatuses returns nil unless the pipeline is in SQL and its store is open. If a reading fails, the last one stands.
 func (b *Backend) viewStatuses(ctx context.Context) []query.ViewStatus {
-	s := b.h.Supervisor()
-	if !run.PlanOf(s).InSQL {
+	s := b.run
+	if !s.Plan().InSQL {
 		return nil
 	}
 	c := &b.views
@@ -46,7 +45,7 @@ func (b *Backend) viewStatuses(ctx context.Context) []query.ViewStatus {
 	defer c.mu.Unlock()
 	// Backend.Staleness would make a standby query the sources for as long as it is monitored.
 	reader := &staleness.Reader{Report: b.staleness.Report(), At: time.Now()}
-	reader.Report.Drift = run.Drift(ctx, s)
+	reader.Report.Drift = s.Drift(ctx)
 	v, snap, err := b.read()
 	if err != nil {
 		return nil
@@ -101,7 +100,7 @@ func (*Backend) Describe(out chan<- *prometheus.Desc) { out <- viewStatusMetric 
 
 // Collect implements prometheus.Collector.
 func (b *Backend) Collect(out chan<- prometheus.Metric) {
-	pipeline := run.PlanOf(b.h.Supervisor()).Name
+	pipeline := b.run.Plan().Name
 	for _, v := range b.viewStatuses(context.Background()) {
 		out <- prometheus.MustNewConstMetric(viewStatusMetric, prometheus.GaugeValue, 1, pipeline, v.Name, string(v.Status))
 	}

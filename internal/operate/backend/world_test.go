@@ -22,7 +22,8 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/emitter/gen"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/runtime/run"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/window"
 )
 
@@ -73,7 +74,7 @@ func newWorldWith(t *testing.T, extend func(*engine.Pipeline), count int64, rete
 ) *world {
 	w := startWorld(t, extend, count, retention, options...)
 	if count > 0 {
-		w.await("the input is processed", func() bool { return w.h.Supervisor().Profile().Records == count })
+		w.await("the input is processed", func() bool { return run.Of(w.h).Profile().Records == count })
 		w.pause()
 	}
 	return w

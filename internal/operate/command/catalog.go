@@ -13,12 +13,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
-	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/lang/diag"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 )
 
 // catalog finds the pipeline and the data directory that a command's arguments name.
@@ -102,7 +102,7 @@ func (c *catalog) target(args []string, data string) (*datadir.Target, error) {
 	t, rest, err := c.resolve(args, data)
 	noteOnlyFile(err)
 	if err == nil && len(rest) > 0 {
-		return nil, usage.Errorf("unexpected argument %q", rest[0])
+		return nil, cmdline.UsageErrorf("unexpected argument %q", rest[0])
 	}
 	return t, err
 }
@@ -147,16 +147,16 @@ func (c *catalog) find(args []string) (p *engine.Pipeline, beside string, rest [
 		return c.pipelines[0], ".", args, nil
 	}
 	if len(args) > 0 && c.load != nil {
-		return nil, "", nil, usage.Wrap(errNoFile(args))
+		return nil, "", nil, cmdline.UsageError(errNoFile(args))
 	}
 	if len(c.pipelines) > 1 {
 		var names []string
 		for _, p := range c.pipelines {
 			names = append(names, p.Name())
 		}
-		return nil, "", nil, usage.Errorf("name a pipeline: %s", strings.Join(names, ", "))
+		return nil, "", nil, cmdline.UsageErrorf("name a pipeline: %s", strings.Join(names, ", "))
 	}
-	return nil, "", nil, usage.Wrap(&missingFileError{})
+	return nil, "", nil, cmdline.UsageError(&missingFileError{})
 }
 
 // loadFile loads a pipeline, if necessary and allowed without the variables in its addresses and secrets.
@@ -171,7 +171,7 @@ func (c *catalog) loadFile(file string) (*engine.Pipeline, error) {
 	if c.loadOffline == nil {
 		return nil, err
 	}
-	c.unset = usage.Wrap(err)
+	c.unset = cmdline.UsageError(err)
 	return c.loadOffline(file)
 }
 

@@ -14,7 +14,6 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/safetext"
-	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -39,7 +38,7 @@ type Program struct {
 
 // errNeedsDaemon is the error for a feature that the Program lacks.
 func errNeedsDaemon(feature string) error {
-	return usage.Errorf("%s is not available in this program: call daemon.Main (package github.com/tridentd/tridentd/daemon) "+
+	return cmdline.UsageErrorf("%s is not available in this program: call daemon.Main (package github.com/tridentd/tridentd/daemon) "+
 		"in place of cli.Main, or use tridentd", feature)
 }
 
@@ -139,17 +138,17 @@ func (p Program) root(a *app) *cobra.Command {
 		PersistentPreRunE: readVariables,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 0 && p.Load != nil && isFile(args[0]) {
-				return usage.Errorf("unknown command %q; to run this file, use `%s run %s`", args[0], a.help.program, cmdline.Quote(args[0]))
+				return cmdline.UsageErrorf("unknown command %q; to run this file, use `%s run %s`", args[0], a.help.program, cmdline.Quote(args[0]))
 			}
 			if len(args) > 0 {
-				return usage.Errorf("unknown command %q; %s --help lists them", args[0], a.help.program)
+				return cmdline.UsageErrorf("unknown command %q; %s --help lists them", args[0], a.help.program)
 			}
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		return usage.Errorf("%w; see %s --help", err, cmd.CommandPath())
+		return cmdline.UsageErrorf("%w; see %s --help", err, cmd.CommandPath())
 	})
 	root.AddCommand(
 		runCommand(a), a.withoutSinksIf(followsViews, validateCommand(a)), versionCommand(a),
@@ -182,7 +181,7 @@ func addCompletion(root *cobra.Command) {
 			s.Args = NoArgs
 		}
 		c.Args = func(*cobra.Command, []string) error {
-			return usage.Errorf("name the shell: %s", strings.Join(shells, ", "))
+			return cmdline.UsageErrorf("name the shell: %s", strings.Join(shells, ", "))
 		}
 		c.RunE = func(*cobra.Command, []string) error { return nil } // never reached: Args always fails
 	}

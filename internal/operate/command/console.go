@@ -10,8 +10,8 @@ import (
 
 	"github.com/mattn/go-isatty"
 
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/safetext"
-	"github.com/tridentd/tridentd/internal/base/usage"
 )
 
 // console is where a command writes: results to out, and everything else to err.
@@ -24,7 +24,7 @@ func isTerminal(w io.Writer) bool {
 }
 
 // errUnconfirmed is the error of a command that needs consent and has no terminal to prompt on.
-var errUnconfirmed = usage.Errorf("nothing was changed: pass --yes to confirm")
+var errUnconfirmed = cmdline.UsageErrorf("nothing was changed: pass --yes to confirm")
 
 // confirm returns nil if yes is set or the user agrees at a prompt.
 func (c console) confirm(yes bool, question string) error {

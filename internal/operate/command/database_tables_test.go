@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 )
 
 func TestTextShowsNoTopicForADatabaseTable(t *testing.T) {

@@ -15,8 +15,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
-	"github.com/tridentd/tridentd/internal/base/humanize"
-	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -111,15 +110,15 @@ func (f *letterFlags) check(partitioned bool) error {
 	}
 	switch {
 	case partitioned && f.partition < 0:
-		return usage.Errorf("--partition %d is negative", f.partition)
+		return cmdline.UsageErrorf("--partition %d is negative", f.partition)
 	case f.kind != "" && !slices.Contains([]string{deadletter.Bad, deadletter.Late, deadletter.Future}, f.kind):
-		return usage.Errorf("--kind %q: expected bad, late or future", f.kind)
+		return cmdline.UsageErrorf("--kind %q: expected bad, late or future", f.kind)
 	case f.to != 0 && f.from > f.to:
-		return usage.Errorf("--from %d is above --to %d", f.from, f.to)
+		return cmdline.UsageErrorf("--from %d is above --to %d", f.from, f.to)
 	case (f.reread || f.rereadOnly) && !f.reinject:
-		return usage.Errorf("--reread and --reread-only require --reinject")
+		return cmdline.UsageErrorf("--reread and --reread-only require --reinject")
 	case f.into != "" && !f.reinject:
-		return usage.Errorf("--into requires --reinject")
+		return cmdline.UsageErrorf("--into requires --reinject")
 	}
 	return nil
 }
@@ -128,10 +127,10 @@ func (f *letterFlags) run(ctx context.Context, c console, t *datadir.Target) err
 	pl := t.Plan
 	switch {
 	case pl.DeadLetters == nil:
-		return usage.Errorf("pipeline %s has no dead letters: dead_letters is not configured; "+
+		return cmdline.UsageErrorf("pipeline %s has no dead letters: dead_letters is not configured; "+
 			"%s lists the rows that were skipped", pl.Name, cmdline.Query.For("_rejected"))
 	case pl.DeadLetters.Read == nil:
-		return usage.Errorf("pipeline %s: its dead-letter destination can't be read (it has no ReadLetters)", pl.Name)
+		return cmdline.UsageErrorf("pipeline %s: its dead-letter destination can't be read (it has no ReadLetters)", pl.Name)
 	}
 	var all []*deadletter.Letter
 	err := pl.DeadLetters.Read(ctx, plan.Env{Logger: hclog.NewNullLogger()}, func(l *deadletter.Letter) error {
@@ -262,10 +261,10 @@ func planResending(pl *plan.Plan, all []*deadletter.Letter, into string) (out []
 func (f *letterFlags) send(ctx context.Context, c console, pl *plan.Plan, all []*deadletter.Letter) error {
 	out, rows, unsent := planResending(pl, all, f.into)
 	if rows > 0 {
-		fmt.Fprintf(c.err, "%s left out: they hold intermediate rows, not source records\n", humanize.Count(int64(rows), "letter is", "letters are"))
+		fmt.Fprintf(c.err, "%s left out: they hold intermediate rows, not source records\n", phrase.Count(int64(rows), "letter is", "letters are"))
 	}
 	if unsent > 0 {
-		fmt.Fprintf(c.err, "%s left out: the pipeline has no such source, or nothing can be sent to it\n", humanize.Count(int64(unsent), "letter is", "letters are"))
+		fmt.Fprintf(c.err, "%s left out: the pipeline has no such source, or nothing can be sent to it\n", phrase.Count(int64(unsent), "letter is", "letters are"))
 	}
 	if len(out) == 0 {
 		fmt.Fprintln(c.err, "nothing to send")
@@ -277,7 +276,7 @@ func (f *letterFlags) send(ctx context.Context, c console, pl *plan.Plan, all []
 			by[s.records[i].Topic]++
 		}
 		for _, topic := range slices.Sorted(maps.Keys(by)) {
-			fmt.Fprintf(c.err, "source %s: %s to topic %s\n", s.source.ID, humanize.Records(by[topic]), topic)
+			fmt.Fprintf(c.err, "source %s: %s to topic %s\n", s.source.ID, phrase.Records(by[topic]), topic)
 		}
 	}
 	if err := c.confirm(f.yes, "Send them?"); err != nil {
@@ -288,9 +287,9 @@ func (f *letterFlags) send(ctx context.Context, c console, pl *plan.Plan, all []
 		n, err := s.source.Resend(ctx, plan.Env{Logger: hclog.NewNullLogger()}, s.records)
 		total += n
 		if err != nil {
-			return fmt.Errorf("%s sent, the outcome of the others is unknown; another call sends all of them again: %w", humanize.Count(int64(total), "record was", "records were"), err)
+			return fmt.Errorf("%s sent, the outcome of the others is unknown; another call sends all of them again: %w", phrase.Count(int64(total), "record was", "records were"), err)
 		}
 	}
-	fmt.Fprintf(c.err, "%s sent; another call sends them again\n", humanize.Count(int64(total), "record was", "records were"))
+	fmt.Fprintf(c.err, "%s sent; another call sends them again\n", phrase.Count(int64(total), "record was", "records were"))
 	return nil
 }

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/usage"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/sink/deadletter"
 )
 
@@ -23,7 +23,7 @@ func (f *letterFlags) listRemote(ctx context.Context, c console, client *server.
 		return err
 	}
 	if !dead.Configured {
-		return usage.Errorf("pipeline %s has no dead letters: it does not set dead_letters", st.Pipeline)
+		return cmdline.UsageErrorf("pipeline %s has no dead letters: it does not set dead_letters", st.Pipeline)
 	}
 	var all []*deadletter.Letter
 	truncated := false

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/base/humanize"
-	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -29,17 +29,17 @@ func (f *letterFlags) reinjectLetters(ctx context.Context, c console, t *datadir
 		if err := f.send(ctx, c, t.Plan, others); err != nil {
 			return err
 		}
-		return usage.Errorf("%s left out, with only the location of a record: add --reread-only to read such records "+
-			"from the source, and send no others; %s", humanize.Count(int64(len(located)), "letter is", "letters are"), effect)
+		return cmdline.UsageErrorf("%s left out, with only the location of a record: add --reread-only to read such records "+
+			"from the source, and send no others; %s", phrase.Count(int64(len(located)), "letter is", "letters are"), effect)
 	}
 	unchecked, err := datadir.RereadLetters(ctx, t, located)
 	if err != nil {
 		return fmt.Errorf("%w; nothing was sent: select other letters with --from, --to or --partition", err)
 	}
-	fmt.Fprintf(c.err, "%s reread from the source; %s\n", humanize.Records(int64(len(located))), effect)
+	fmt.Fprintf(c.err, "%s reread from the source; %s\n", phrase.Records(int64(len(located))), effect)
 	if unchecked > 0 {
 		fmt.Fprintf(c.err, "no ledger in %s identifies the topic of %s: make sure that it has not been recreated\n",
-			t.Dir, humanize.Records(int64(unchecked)))
+			t.Dir, phrase.Records(int64(unchecked)))
 	}
 	all = append(others, located...)
 	sortLetters(all)

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 )
 
@@ -34,13 +34,13 @@ func diffCommand(a *app) *cobra.Command {
 				}
 			}
 			if len(rest) < 2 || len(rest) > 3 {
-				return usage.Errorf("name a table, a view or a state, and one or two txids")
+				return cmdline.UsageErrorf("name a table, a view or a state, and one or two txids")
 			}
 			var txids []batch.Txid
 			for _, s := range rest[1:] {
 				n, err := strconv.ParseUint(s, 10, 63)
 				if err != nil {
-					return usage.Errorf("%q is not a valid txid", s)
+					return cmdline.UsageErrorf("%q is not a valid txid", s)
 				}
 				txids = append(txids, batch.Txid(n))
 			}

@@ -6,14 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"time"
-	"unicode/utf8"
 
+	"github.com/mattn/go-runewidth"
 	"github.com/spf13/cobra"
 
 	"github.com/tridentd/tridentd/doctor"
-	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/state"
@@ -36,7 +35,7 @@ func doctorCommand(a *app) *cobra.Command {
 				return err
 			}
 			if timeout <= 0 {
-				return usage.Errorf("--timeout %s: it must be positive", timeout)
+				return cmdline.UsageErrorf("--timeout %s: it must be positive", timeout)
 			}
 			findings, err := a.findings(cmd.Context(), args, data, timeout)
 			if err != nil {
@@ -121,13 +120,12 @@ func printFindings(w io.Writer, format string, findings []doctor.Finding) error 
 func findingsTable(w io.Writer, findings []doctor.Finding) error {
 	width := 0
 	for _, f := range findings {
-		width = max(width, utf8.RuneCountInString(printable(f.Subject)))
+		width = max(width, runewidth.StringWidth(printable(f.Subject)))
 	}
 	b := bufio.NewWriter(w)
 	for _, f := range findings {
-		subject := printable(f.Subject)
-		pad := strings.Repeat(" ", width-utf8.RuneCountInString(subject))
-		fmt.Fprintf(b, "%-5s  %s%s  %s", f.Level, subject, pad, printable(f.Text))
+		subject := runewidth.FillRight(printable(f.Subject), width)
+		fmt.Fprintf(b, "%-5s  %s  %s", f.Level, subject, printable(f.Text))
 		if f.Remedy != "" {
 			fmt.Fprintf(b, "   → %s", printable(f.Remedy))
 		}

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 )
 
 // environmentVariable is the annotation of a flag that names its variable.
@@ -31,7 +31,7 @@ func readVariables(cmd *cobra.Command, _ []string) (err error) {
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		for _, name := range f.Annotations[environmentVariable] {
 			if text := os.Getenv(name); text != "" && !f.Changed && err == nil && f.Value.Set(text) != nil {
-				err = usage.Errorf("%s=%q is not a valid value for --%s (%s)", name, text, f.Name, f.Value.Type())
+				err = cmdline.UsageErrorf("%s=%q is not a valid value for --%s (%s)", name, text, f.Name, f.Value.Type())
 			}
 		}
 	})

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/secret"
-	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
 )
 
@@ -80,7 +80,7 @@ func exitCode(err error) int {
 		return exitDone
 	case different:
 		return exitDifferent
-	case usage.Is(err):
+	case cmdline.IsUsageError(err):
 		return exitUsage
 	}
 	return exitFailed

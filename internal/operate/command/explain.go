@@ -9,12 +9,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/humanize"
-	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/internal/runtime/inbox"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -37,9 +37,9 @@ func explainCommand(a *app) *cobra.Command {
 			case err != nil:
 				return err
 			case q.Limit < 1 || q.Limit > server.MaxLimit:
-				return usage.Errorf("--limit %d: it must be from 1 to %d", q.Limit, server.MaxLimit)
+				return cmdline.UsageErrorf("--limit %d: it must be from 1 to %d", q.Limit, server.MaxLimit)
 			case q.Timeout <= 0:
-				return usage.Errorf("--timeout %s: it must be positive", q.Timeout)
+				return cmdline.UsageErrorf("--timeout %s: it must be positive", q.Timeout)
 			}
 			q.From, q.Text = batch.Txid(from), format == FormatTable
 			x, err := a.explain(cmd.Context(), args, data, q)
@@ -71,7 +71,7 @@ func (c *catalog) explain(
 		}
 	}
 	if len(args) == 0 {
-		return x, usage.Errorf("name a table, a view or a state, and the key of a row")
+		return x, cmdline.UsageErrorf("name a table, a view or a state, and the key of a row")
 	}
 	q.State, q.Keys = args[0], args[1:]
 	if t == nil {
@@ -133,7 +133,7 @@ func (c console) printExplanation(x *server.Explanation, format string) error {
 		return nil
 	}
 	fmt.Fprintf(c.err, "%s in txids %d to %d (%s); at txid %d: %s\n",
-		humanize.Count(int64(x.Total), "change", "changes"), x.From, x.To, how, x.Txid, now)
+		phrase.Count(int64(x.Total), "change", "changes"), x.From, x.To, how, x.Txid, now)
 	if len(x.Changes) < x.Total {
 		fmt.Fprintf(c.err, "only the newest %d are shown; raise --limit for more\n", len(x.Changes))
 	}

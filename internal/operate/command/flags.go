@@ -8,13 +8,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 )
 
 // NoArgs makes any positional argument a usage error.
 func NoArgs(cmd *cobra.Command, args []string) error {
-	return usage.Wrap(cobra.MaximumNArgs(0)(cmd, args))
+	return cmdline.UsageError(cobra.MaximumNArgs(0)(cmd, args))
 }
 
 func (a *app) dataFlag(cmd *cobra.Command, data *string) {
@@ -35,7 +35,7 @@ func FormatFlag(cmd *cobra.Command, format *string) {
 		case *raw && *format == FormatCSV:
 			*format = formatRawCSV
 		case *raw:
-			return usage.Errorf("--raw needs --format csv")
+			return cmdline.UsageErrorf("--raw needs --format csv")
 		}
 		return nil
 	}
@@ -47,7 +47,7 @@ func CheckFormat(format string) error {
 	case FormatTable, FormatJSON, FormatCSV, formatRawCSV:
 		return nil
 	}
-	return usage.Errorf("--format %q: expected table, json or csv", format)
+	return cmdline.UsageErrorf("--format %q: expected table, json or csv", format)
 }
 
 // txidFlag is the value of a flag that takes a txid. It is nil until the flag is set.

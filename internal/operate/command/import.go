@@ -7,10 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/relname"
-	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/client/storm"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
@@ -88,7 +87,7 @@ func offsetsImportCommand(a *app) *cobra.Command {
 			for _, s := range f.states {
 				name, path, ok := relname.Cut(s, "=")
 				if _, twice := files[name]; !ok || name == "" || path == "" || twice {
-					return usage.Errorf("--state %q: expected NAME=FILE, once for each state", s)
+					return cmdline.UsageErrorf("--state %q: expected NAME=FILE, once for each state", s)
 				}
 				files[name] = path
 			}
@@ -106,7 +105,7 @@ func stateCommand(a *app) *cobra.Command {
 		Short: "Import initial rows into a state, or delete keys from it",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return usage.Errorf("unknown command state %q; %s state --help lists them", args[0], a.help.program)
+				return cmdline.UsageErrorf("unknown command state %q; %s state --help lists them", args[0], a.help.program)
 			}
 			return cmd.Help()
 		},
@@ -134,7 +133,7 @@ func stateImportCommand(a *app) *cobra.Command {
 				return err
 			}
 			if len(rest) != 2 {
-				return usage.Errorf("expected after the pipeline: the state, and the file with its rows")
+				return cmdline.UsageErrorf("expected after the pipeline: the state, and the file with its rows")
 			}
 			return f.run(cmd.Context(), a, t, map[string]string{rest[0]: rest[1]})
 		},
@@ -150,13 +149,13 @@ func (f *importFlags) run(ctx context.Context, a *app, t *datadir.Target, files 
 	}
 	form, err := storm.ParseFormat(f.stateFormat)
 	if err != nil {
-		return usage.Errorf("--state-format %w", err)
+		return cmdline.UsageErrorf("--state-format %w", err)
 	}
 	if err := f.origin.check(len(files) > 0); err != nil {
 		return err
 	}
 	if f.origin.from == fromStart && len(f.topics) > 0 {
-		return usage.Errorf("--topic has no meaning with --from start: every topic begins at its source's start setting")
+		return cmdline.UsageErrorf("--topic has no meaning with --from start: every topic begins at its source's start setting")
 	}
 	origin, err := f.origin.origin(a.dialZooKeeper)
 	if err != nil {
@@ -215,7 +214,7 @@ func printImport(a *app, format string, im *datadir.Import) error {
 			}
 		}
 		if m.To > m.From {
-			note = humanize.Records(m.To-m.From) + " are gone and skipped"
+			note = phrase.Records(m.To-m.From) + " are gone and skipped"
 		}
 		table = append(table, []value.Value{
 			value.StringOf(m.Source), value.StringOf(m.Topic), value.IntOf(int64(m.Number)), value.IntOf(m.To), toRead,
@@ -226,7 +225,7 @@ func printImport(a *app, format string, im *datadir.Import) error {
 		return err
 	}
 	for _, s := range im.States {
-		fmt.Fprintf(a.err, "%s begins with %s rows\n", phrase.State(s.Schema.Name).Spell(a.speller()), humanize.Int(int64(len(s.Rows))))
+		fmt.Fprintf(a.err, "%s begins with %s rows\n", phrase.State(s.Schema.Name).Spell(a.speller()), phrase.Int(int64(len(s.Rows))))
 	}
 	return nil
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/client/zkaddr"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 )
@@ -50,11 +50,11 @@ func (o *originFlags) check(withState bool) error {
 	group := o.from == fromClient || o.from == fromGroup
 	switch {
 	case o.from == "":
-		return usage.Errorf("specify the origin: --from storm-zk, trident-zk, storm-client, kafka-group or file")
+		return cmdline.UsageErrorf("specify the origin: --from storm-zk, trident-zk, storm-client, kafka-group or file")
 	case !zk && !group && o.from != fromFile && o.from != fromStart:
-		return usage.Errorf("--from %q: expected storm-zk, trident-zk, storm-client, kafka-group or file", o.from)
+		return cmdline.UsageErrorf("--from %q: expected storm-zk, trident-zk, storm-client, kafka-group or file", o.from)
 	case o.from == fromStart && !withState:
-		return usage.Errorf("--from start imports no offsets and is only for state rows; if you have none, just run the pipeline")
+		return cmdline.UsageErrorf("--from start imports no offsets and is only for state rows; if you have none, just run the pipeline")
 	}
 	for _, f := range []struct {
 		name  string
@@ -72,23 +72,23 @@ func (o *originFlags) check(withState bool) error {
 	} {
 		switch {
 		case f.given && !f.fits:
-			return usage.Errorf("%s has no meaning with --from %s", f.name, o.from)
+			return cmdline.UsageErrorf("%s has no meaning with --from %s", f.name, o.from)
 		case f.must && f.fits && !f.given:
-			return usage.Errorf("--from %s needs %s", o.from, f.name)
+			return cmdline.UsageErrorf("--from %s needs %s", o.from, f.name)
 		}
 	}
 	if zk {
 		servers, chroot, err := zkaddr.Parse(o.servers, o.chroot)
 		if err != nil {
-			return usage.Errorf("--servers: %w; %s", err, zkaddr.Syntax)
+			return cmdline.UsageErrorf("--servers: %w; %s", err, zkaddr.Syntax)
 		}
 		o.servers, o.chroot = servers, chroot
 	}
 	if o.chroot != "" && (!strings.HasPrefix(o.chroot, "/") || strings.HasSuffix(o.chroot, "/")) {
-		return usage.Errorf("--chroot %q: expected a path like /a/b", o.chroot)
+		return cmdline.UsageErrorf("--chroot %q: expected a path like /a/b", o.chroot)
 	}
 	if len(o.ids) > 1 && o.from == fromStormZK {
-		return usage.Errorf("--spout-id: --from storm-zk takes one id")
+		return cmdline.UsageErrorf("--spout-id: --from storm-zk takes one id")
 	}
 	return nil
 }
@@ -134,11 +134,11 @@ func (o *originFlags) connect(dial ZooKeeperDialer) (datadir.ZooKeeper, error) {
 	}
 	b, err := os.ReadFile(o.authFile)
 	if err != nil {
-		return nil, usage.Errorf("--zk-auth-file: %w", err)
+		return nil, cmdline.UsageErrorf("--zk-auth-file: %w", err)
 	}
 	user, password, ok := strings.Cut(strings.TrimRight(string(b), "\r\n"), ":")
 	if !ok || user == "" {
-		return nil, usage.Errorf("--zk-auth-file %s holds no user:password", o.authFile)
+		return nil, cmdline.UsageErrorf("--zk-auth-file %s holds no user:password", o.authFile)
 	}
 	return dial(o.servers, user, password)
 }

@@ -10,10 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -119,11 +119,11 @@ func printLag(w io.Writer, lags []datadir.Lag, databases []server.DatabaseStatus
 	if err := printPartitions(w, format, lagColumns, table, databases, times); err != nil || format != FormatTable {
 		return err
 	}
-	line := fmt.Sprintf("total: lag %s, held back %s", humanize.Int(total), humanize.Int(held))
+	line := fmt.Sprintf("total: lag %s, held back %s", phrase.Int(total), phrase.Int(held))
 	if !complete {
 		line = "total: lag unknown"
 		if total > 0 {
-			line += ", at least " + humanize.Int(total)
+			line += ", at least " + phrase.Int(total)
 		}
 	} else if !oldest.IsZero() {
 		line += fmt.Sprintf(", the oldest record is %s old", max(0, now.Sub(oldest)).Round(time.Second))

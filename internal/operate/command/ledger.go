@@ -8,10 +8,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/change/plandiff"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
-	"github.com/tridentd/tridentd/internal/plan/plandiff"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 )
 
 func ledgerCommand(a *app) *cobra.Command {
@@ -37,7 +37,7 @@ func ledgerCommand(a *app) *cobra.Command {
 				return err
 			}
 			if to != 0 && to < from {
-				return usage.Errorf("--to %d is below --from %d", to, from)
+				return cmdline.UsageErrorf("--to %d is below --from %d", to, from)
 			}
 			if err := filter.Check(); err != nil {
 				return err
@@ -46,14 +46,14 @@ func ledgerCommand(a *app) *cobra.Command {
 			if one {
 				switch {
 				case follow || cmd.Flags().Changed("from") || to != 0 || filter.Set():
-					return usage.Errorf("--txid names one batch and cannot be combined with other filters")
+					return cmdline.UsageErrorf("--txid names one batch and cannot be combined with other filters")
 				case txid == 0:
-					return usage.Errorf("--txid 0: the first batch is 1")
+					return cmdline.UsageErrorf("--txid 0: the first batch is 1")
 				}
 				from, to = txid, txid
 			}
 			if follow && to != 0 {
-				return usage.Errorf("--follow cannot be combined with --to")
+				return cmdline.UsageErrorf("--follow cannot be combined with --to")
 			}
 			src, err := a.ledgerSource(args, data)
 			if err != nil {
@@ -83,7 +83,7 @@ func ledgerCommand(a *app) *cobra.Command {
 				err = src.entries(cmd.Context(), batch.Txid(from), batch.Txid(to), emit)
 			}
 			if err != nil {
-				return usage.IfConfiguration(err)
+				return cmdline.UsageIfConfiguration(err)
 			}
 			if one && !shown {
 				return src.noEntry(cmd.Context(), batch.Txid(txid))
@@ -147,9 +147,9 @@ func (s ledgerSource) noEntry(ctx context.Context, txid batch.Txid) error {
 	})
 	switch {
 	case err != nil && !errors.Is(err, found):
-		return usage.IfConfiguration(err)
+		return cmdline.UsageIfConfiguration(err)
 	case first > txid:
 		return fmt.Errorf("txid %d has been trimmed: the ledger begins at txid %d", txid, first)
 	}
-	return usage.Errorf("txid %d isn't committed", txid)
+	return cmdline.UsageErrorf("txid %d isn't committed", txid)
 }

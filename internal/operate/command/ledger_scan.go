@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 )
 
 // ledgerFilter chooses ledger entries.
@@ -55,7 +55,7 @@ func (f *ledgerFilter) Check() error {
 		}
 		at, err := time.Parse(time.RFC3339Nano, b.text)
 		if err != nil {
-			return usage.Errorf("%s %q isn't a time such as 2026-12-01T10:00:00Z", b.flag, b.text)
+			return cmdline.UsageErrorf("%s %q isn't a time such as 2026-12-01T10:00:00Z", b.flag, b.text)
 		}
 		*b.to = at
 	}
@@ -65,7 +65,7 @@ func (f *ledgerFilter) Check() error {
 	if f.offset == "" {
 		return nil
 	}
-	bad := usage.Errorf("--offset %q isn't TOPIC-PARTITION:OFFSET, such as orders-3:123456", f.offset)
+	bad := cmdline.UsageErrorf("--offset %q isn't TOPIC-PARTITION:OFFSET, such as orders-3:123456", f.offset)
 	colon := strings.LastIndexByte(f.offset, ':')
 	if colon < 0 {
 		return bad
@@ -134,11 +134,11 @@ func (f *ledgerFilter) NoBatch(first batch.Txid) error {
 	case first > 1 && (!f.read || f.at < f.from):
 		return fmt.Errorf("the batch that read %s may have been trimmed: the ledger begins at txid %d", f.offset, first)
 	case !f.read:
-		return usage.Errorf("no batch has read %s-%d", f.topic, f.partition)
+		return cmdline.UsageErrorf("no batch has read %s-%d", f.topic, f.partition)
 	case f.at < f.from:
-		return usage.Errorf("no batch read %s: %s-%d was read from offset %d on", f.offset, f.topic, f.partition, f.from)
+		return cmdline.UsageErrorf("no batch read %s: %s-%d was read from offset %d on", f.offset, f.topic, f.partition, f.from)
 	case f.at >= f.next:
-		return usage.Errorf("no batch has read %s so far: the next offset of %s-%d is %d", f.offset, f.topic, f.partition, f.next)
+		return cmdline.UsageErrorf("no batch has read %s so far: the next offset of %s-%d is %d", f.offset, f.topic, f.partition, f.next)
 	}
 	return nil
 }
@@ -155,9 +155,9 @@ func followLedger(ctx context.Context, client *server.Client, dir string, after 
 		_, err = client.Status(ctx)
 	} else if client, err = server.Dial(dir); errors.Is(err, server.ErrNotRunning) {
 		if datadir.HasWriter(dir) {
-			return usage.Wrap(errNoSocket(dir))
+			return cmdline.UsageError(errNoSocket(dir))
 		}
-		return usage.Errorf("%s: no daemon is running there: nothing is added to the ledger", dir)
+		return cmdline.UsageErrorf("%s: no daemon is running there: nothing is added to the ledger", dir)
 	}
 	if err != nil {
 		return err

@@ -5,8 +5,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/spf13/cobra"
 
-	webconsole "github.com/tridentd/tridentd/console"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
+	webconsole "github.com/tridentd/tridentd/internal/server/console"
 )
 
 // listenFlags configure the listeners of a run.

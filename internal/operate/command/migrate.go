@@ -10,13 +10,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
-	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/change/changeplan"
+	"github.com/tridentd/tridentd/internal/change/migrate"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/changeplan"
-	"github.com/tridentd/tridentd/internal/runtime/migrate"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -54,14 +54,14 @@ func migrateCommand(a *app) *cobra.Command {
 		),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if f.format != formatPlan && CheckFormat(f.format) != nil {
-				return usage.Errorf("--format %q: expected table, json, csv or %s", f.format, formatPlan)
+				return cmdline.UsageErrorf("--format %q: expected table, json, csv or %s", f.format, formatPlan)
 			}
 			t, err := a.target(args, f.data)
 			if err != nil {
 				return err
 			}
 			f.internals = a.internals
-			return usage.IfConfiguration(f.migrate(cmd.Context(), a.console, t))
+			return cmdline.UsageIfConfiguration(f.migrate(cmd.Context(), a.console, t))
 		},
 	}
 	a.dataFlag(cmd, &f.data)
@@ -87,17 +87,17 @@ func (f *migrateFlags) options() (o migrate.Options, err error) {
 		StartEmpty: f.startEmpty, AcceptLoss: f.acceptLoss,
 	}
 	if f.fromInput && len(f.rebuild)+len(f.backfill) == 0 {
-		return o, usage.Errorf("--from-input is for --rebuild and --backfill")
+		return o, cmdline.UsageErrorf("--from-input is for --rebuild and --backfill")
 	}
 	for _, text := range f.rename {
 		r, err := plan.ParseRename(text)
 		if err != nil {
-			return o, usage.Errorf("--rename %w", err)
+			return o, cmdline.UsageErrorf("--rename %w", err)
 		}
 		m.Rename = append(m.Rename, r)
 	}
 	if m.DropFields, err = plan.ParseStoredFields(f.dropFields); err != nil {
-		return o, usage.Errorf("--drop-field %w", err)
+		return o, cmdline.UsageErrorf("--drop-field %w", err)
 	}
 	o.Request = o.With(&m)
 	return o, nil

@@ -3,7 +3,7 @@ package command
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 )
 
 func offsetsCommand(a *app) *cobra.Command {
@@ -14,7 +14,7 @@ func offsetsCommand(a *app) *cobra.Command {
 			"other tools; a mirror may lag, but never leads.",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return usage.Errorf("unknown command offsets %q; %s offsets --help lists them", args[0], a.help.program)
+				return cmdline.UsageErrorf("unknown command offsets %q; %s offsets --help lists them", args[0], a.help.program)
 			}
 			return nil
 		},

@@ -13,9 +13,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -36,9 +36,9 @@ func offsetsExportCommand(a *app) *cobra.Command {
 			kind, place, _ := strings.Cut(to, ":")
 			switch {
 			case to == "":
-				return usage.Errorf("specify the destination: --to group, group:NAME, zookeeper or file:PATH")
+				return cmdline.UsageErrorf("specify the destination: --to group, group:NAME, zookeeper or file:PATH")
 			case kind != "group" && to != "zookeeper" && (kind != "file" || place == ""):
-				return usage.Errorf("--to %q: expected group, group:NAME, zookeeper or file:PATH", to)
+				return cmdline.UsageErrorf("--to %q: expected group, group:NAME, zookeeper or file:PATH", to)
 			}
 			ctx, cancel := datadir.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
@@ -47,7 +47,7 @@ func offsetsExportCommand(a *app) *cobra.Command {
 				return err
 			}
 			if len(head.Positions) == 0 {
-				return usage.Errorf("%s holds no positions: the pipeline hasn't run with this --data", t.Dir)
+				return cmdline.UsageErrorf("%s holds no positions: the pipeline hasn't run with this --data", t.Dir)
 			}
 			switch kind {
 			case "group":

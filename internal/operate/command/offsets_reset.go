@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/tridentd/tridentd/internal/base/humanize"
-	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/state"
@@ -74,7 +74,7 @@ func (f *resetFlags) options(partitioned bool) (o datadir.ResetOptions, err erro
 	}
 	if partitioned {
 		if f.partition < 0 {
-			return o, usage.Errorf("--partition %d is negative", f.partition)
+			return o, cmdline.UsageErrorf("--partition %d is negative", f.partition)
 		}
 		o.Partition = &f.partition
 	}
@@ -85,7 +85,7 @@ func (f *resetFlags) options(partitioned bool) (o datadir.ResetOptions, err erro
 func parseResetTo(s string) (datadir.ResetTo, error) {
 	switch s {
 	case "":
-		return datadir.ResetTo{}, usage.Errorf("specify where to resume: --to earliest, latest, a time or an offset")
+		return datadir.ResetTo{}, cmdline.UsageErrorf("specify where to resume: --to earliest, latest, a time or an offset")
 	case "earliest":
 		return datadir.ResetTo{Kind: datadir.Earliest}, nil
 	case "latest":
@@ -93,7 +93,7 @@ func parseResetTo(s string) (datadir.ResetTo, error) {
 	}
 	if group, ok := strings.CutPrefix(s, "group:"); ok {
 		if group == "" {
-			return datadir.ResetTo{}, usage.Errorf("--to group: needs the name of a consumer group, as in group:orders")
+			return datadir.ResetTo{}, cmdline.UsageErrorf("--to group: needs the name of a consumer group, as in group:orders")
 		}
 		return datadir.ResetTo{Kind: datadir.AtGroup, Group: group}, nil
 	}
@@ -102,7 +102,7 @@ func parseResetTo(s string) (datadir.ResetTo, error) {
 	}
 	at, err := time.Parse(time.RFC3339Nano, s)
 	if err != nil || at.UnixMilli() < 0 {
-		return datadir.ResetTo{}, usage.Errorf(
+		return datadir.ResetTo{}, cmdline.UsageErrorf(
 			"--to %q: expected earliest, latest, a time since 1970 like 2026-01-31T00:00:00Z, or an offset", s)
 	}
 	return datadir.ResetTo{Kind: datadir.AtTime, Time: at}, nil
@@ -161,13 +161,13 @@ func printReset(c console, format string, r *datadir.Reset) error {
 		return err
 	}
 	if skipped > 0 {
-		fmt.Fprintf(c.err, "%s would be skipped: they never count\n", humanize.Records(skipped))
+		fmt.Fprintf(c.err, "%s would be skipped: they never count\n", phrase.Records(skipped))
 	}
 	if assumed > 0 {
-		fmt.Fprintf(c.err, "%s of the new topics would not be read: they must be copies of processed ones\n", humanize.Records(assumed))
+		fmt.Fprintf(c.err, "%s of the new topics would not be read: they must be copies of processed ones\n", phrase.Records(assumed))
 	}
 	if again > 0 {
-		fmt.Fprintf(c.err, "%s would be read, and count again if they have counted before\n", humanize.Records(again))
+		fmt.Fprintf(c.err, "%s would be read, and count again if they have counted before\n", phrase.Records(again))
 	}
 	return nil
 }

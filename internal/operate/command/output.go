@@ -9,9 +9,11 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/mattn/go-runewidth"
+
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -205,7 +207,7 @@ func (p *tablePrinter) End() error {
 	width := make([]int, len(p.rows[0]))
 	for _, r := range p.rows {
 		for i, cell := range r {
-			width[i] = max(width[i], utf8.RuneCountInString(cell))
+			width[i] = max(width[i], runewidth.StringWidth(cell))
 		}
 	}
 	for _, r := range p.rows {
@@ -214,11 +216,10 @@ func (p *tablePrinter) End() error {
 			if i > 0 {
 				line.WriteString("  ")
 			}
-			pad := strings.Repeat(" ", width[i]-utf8.RuneCountInString(cell))
 			if p.right[i] {
-				line.WriteString(pad + cell)
+				line.WriteString(runewidth.FillLeft(cell, width[i]))
 			} else {
-				line.WriteString(cell + pad)
+				line.WriteString(runewidth.FillRight(cell, width[i]))
 			}
 		}
 		p.w.WriteString(strings.TrimRight(line.String(), " ")) //nolint:errcheck // Flush reports it

@@ -61,3 +61,22 @@ func TestFindingsTable(t *testing.T) {
 		t.Errorf("%v\n%q, want\n%q", err, b.String(), want)
 	}
 }
+
+func TestTableAlignsWideCharacters(t *testing.T) {
+	var b strings.Builder
+	p := newStatePrinter(FormatTable, &b)
+	if err := p.Begin(0, []state.Column{{Name: "city", Type: "string"}, {Name: "x", Type: "string"}}); err != nil {
+		t.Fatal(err)
+	}
+	for _, city := range []string{"東京都", "Zoe\u0308", "🙂"} {
+		if err := p.Row([]value.Value{value.StringOf(city), value.StringOf("x")}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := p.End(); err != nil {
+		t.Fatal(err)
+	}
+	if want := "city    x\n東京都  x\nZoe\u0308     x\n🙂      x\n"; b.String() != want {
+		t.Errorf("got\n%s\nwant\n%s", b.String(), want)
+	}
+}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
 // approveOverwrite lets --fresh and --refill destroy rows only with --yes. It does not prompt, because a standby or a
@@ -31,7 +31,7 @@ func describeOverwrite(o engine.Overwrite) string {
 	case o.Rows == 1:
 		rows = "1 row"
 	case o.Rows >= 0:
-		rows = humanize.Int(o.Rows) + " rows"
+		rows = phrase.Int(o.Rows) + " rows"
 	}
 	origin := "of unknown origin"
 	if o.TableTxid > 0 {

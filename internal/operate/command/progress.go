@@ -14,7 +14,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -160,7 +160,7 @@ func (p *progress) figures() string {
 	}
 	n := p.obs.records.Load()
 	rate := int64(float64(n) / max(took.Seconds(), 1e-3))
-	return fmt.Sprintf("%s records  %s batches  %s/s  committed txid %d", humanize.Int(n), humanize.Int(p.obs.batches.Load()), humanize.Int(rate), p.obs.txid.Load())
+	return fmt.Sprintf("%s records  %s batches  %s/s  committed txid %d", phrase.Int(n), phrase.Int(p.obs.batches.Load()), phrase.Int(rate), p.obs.txid.Load())
 }
 
 // observer counts for the progress bar.

@@ -9,10 +9,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/internal/runtime/query"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -43,7 +43,7 @@ func queryCommand(a *app) *cobra.Command {
 				read = f.adHoc
 			}
 			if err := read(cmd.Context(), a.catalog, args, p); err != nil {
-				return usage.IfConfiguration(err)
+				return cmdline.UsageIfConfiguration(err)
 			}
 			return p.End()
 		},
@@ -69,7 +69,7 @@ func queryCommand(a *app) *cobra.Command {
 func (f *queryFlags) moment() (*datadir.Moment, error) {
 	switch txid := f.atTxid.txid; {
 	case txid != nil && f.atTime != "":
-		return nil, usage.Errorf("pass --at-txid or --at-time, not both")
+		return nil, cmdline.UsageErrorf("pass --at-txid or --at-time, not both")
 	case txid != nil:
 		return &datadir.Moment{Txid: *txid}, nil
 	case f.atTime == "":
@@ -77,14 +77,14 @@ func (f *queryFlags) moment() (*datadir.Moment, error) {
 	}
 	at, err := time.Parse(time.RFC3339Nano, f.atTime)
 	if err != nil {
-		return nil, usage.Errorf("--at-time %q isn't a time such as 2026-12-01T10:00:00Z", f.atTime)
+		return nil, cmdline.UsageErrorf("--at-time %q isn't a time such as 2026-12-01T10:00:00Z", f.atTime)
 	}
 	return &datadir.Moment{Time: new(lastMoment(f.atTime, at))}, nil
 }
 
 func (f *queryFlags) query(ctx context.Context, c *catalog, args []string, w Printer) error {
 	if f.call == "" && f.atLeast > 0 {
-		return usage.Errorf("--at-least goes with --call or --sql")
+		return cmdline.UsageErrorf("--at-least goes with --call or --sql")
 	}
 	at, err := f.moment()
 	if err != nil {
@@ -142,9 +142,9 @@ func (f *queryFlags) adHoc(ctx context.Context, c *catalog, args []string, w Pri
 	case err != nil:
 		return err
 	case f.call != "":
-		return usage.Errorf("pass --sql or --call, not both")
+		return cmdline.UsageErrorf("pass --sql or --call, not both")
 	case f.timeout <= 0:
-		return usage.Errorf("--timeout must be positive")
+		return cmdline.UsageErrorf("--timeout must be positive")
 	case c.client != nil && len(args) == 0:
 		return c.client.SQL(ctx, q, w)
 	case c.client != nil:

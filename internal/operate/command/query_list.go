@@ -8,13 +8,12 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/relname"
-	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/query"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -170,10 +169,10 @@ var beginsQuery = regexp.MustCompile(`(?i)^[\s(]*(select|with|values|table|expla
 // suggestSQL replaces the error for a name that is a query, which may also have been split into words by the shell.
 func suggestSQL(err error, args []string) error {
 	text := strings.Join(args, " ")
-	if !usage.Is(usage.IfConfiguration(err)) || !beginsQuery.MatchString(text) {
+	if !cmdline.IsUsageError(cmdline.UsageIfConfiguration(err)) || !beginsQuery.MatchString(text) {
 		return err
 	}
-	return usage.Errorf("a query needs --sql, and quotes around it: --sql %s", cmdline.Quote(text))
+	return cmdline.UsageErrorf("a query needs --sql, and quotes around it: --sql %s", cmdline.Quote(text))
 }
 
 // isInternal reports whether a pipeline is in SQL, and a state of it is not one that users read. roles covers the states

@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 )
 
 func reclaimCommand(a *app) *cobra.Command {
@@ -27,7 +27,7 @@ func reclaimCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(a.err, "freed %s bytes\n", humanize.Int(result.Bytes))
+			fmt.Fprintf(a.err, "freed %s bytes\n", phrase.Int(result.Bytes))
 			if result.Base > 0 {
 				fmt.Fprintf(a.err, "the base snapshot for replays is at txid %d\n", result.Base)
 			}
@@ -75,8 +75,8 @@ func printBases(w io.Writer, usage *server.DiskUsage, program string) {
 	if usage == nil || usage.Bases == 0 {
 		return
 	}
-	fmt.Fprintf(w, "\ndisk: %s bytes in the store, and %s more in %s", humanize.Int(usage.StoreBytes),
-		humanize.Int(usage.BaseBytes), humanize.Count(int64(usage.Bases), "base snapshot", "base snapshots"))
+	fmt.Fprintf(w, "\ndisk: %s bytes in the store, and %s more in %s", phrase.Int(usage.StoreBytes),
+		phrase.Int(usage.BaseBytes), phrase.Count(int64(usage.Bases), "base snapshot", "base snapshots"))
 	const worthFreeing = 1 << 20 // even a new base has some small files of its own
 	if usage.BaseBytes >= worthFreeing {
 		fmt.Fprintf(w, " (%s reclaim frees those, and shortens the history)", program)

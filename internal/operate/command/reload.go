@@ -15,9 +15,8 @@ import (
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/safetext"
-	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/lang/diag"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 )
 
 func reloadCommand(a *app) *cobra.Command {
@@ -56,7 +55,7 @@ func notReloaded(err error) error {
 			cmdline.Migrate.Run(), cmdline.Run.By()))
 	}
 	if problems, ok := errors.AsType[diag.Problems](err); ok {
-		return usage.Errorf("%s", diag.Report(problems, "the file was not reloaded"))
+		return cmdline.UsageErrorf("%s", diag.Report(problems, "the file was not reloaded"))
 	}
 	return err
 }
@@ -72,7 +71,7 @@ func checkRunsFile(ctx context.Context, client *server.Client, file string) erro
 		return err
 	}
 	if running, err := os.Stat(st.File.Path); err == nil && !os.SameFile(named, running) {
-		return usage.Errorf("the pipeline runs from %s, and a reload reads only that: copy %s there first", st.File.Path, file)
+		return cmdline.UsageErrorf("the pipeline runs from %s, and a reload reads only that: copy %s there first", st.File.Path, file)
 	}
 	return nil
 }
@@ -117,7 +116,7 @@ func (c console) failedReload(ctx context.Context, client *server.Client, err er
 		fmt.Fprintln(c.err, "nothing has changed: the previous version keeps running")
 	}
 	if slices.Contains([]batch.Code{batch.CodePlanChanged, batch.CodeConfiguration, batch.CodeBadRecord}, batch.CodeOf(err)) {
-		return usage.Wrap(err)
+		return cmdline.UsageError(err)
 	}
 	return err
 }

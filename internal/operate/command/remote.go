@@ -13,9 +13,8 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
-	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 )
 
 // remoteFlags select a daemon by its URL.
@@ -46,15 +45,15 @@ func (a *app) remote(cmd *cobra.Command, localFlags ...string) *cobra.Command {
 		}
 		switch {
 		case local != "" && cmd.Flags().Changed("server"):
-			return usage.Errorf("%s cannot be used with --server", local)
+			return cmdline.UsageErrorf("%s cannot be used with --server", local)
 		case local != "" || f.url == "": // the command line overrides TRIDENTD_SERVER
 			return run(cmd, args)
 		}
 		if a.client, err = f.connect(); err != nil {
-			return usage.Wrap(err)
+			return cmdline.UsageError(err)
 		}
 		defer a.client.Close()
-		return usage.IfConfiguration(explainTLS(run(cmd, args)))
+		return cmdline.UsageIfConfiguration(explainTLS(run(cmd, args)))
 	}
 	return cmd
 }
@@ -106,7 +105,7 @@ func explainTLS(err error) error {
 // noArguments is the error for the arguments that a command has left over.
 func noArguments(rest []string) error {
 	if len(rest) > 0 {
-		return usage.Errorf("unexpected argument %q", rest[0])
+		return cmdline.UsageErrorf("unexpected argument %q", rest[0])
 	}
 	return nil
 }

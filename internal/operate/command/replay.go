@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/humanize"
-	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
@@ -90,21 +90,21 @@ func (f *replayFlags) check() error {
 	}
 	switch {
 	case modes != 1:
-		return usage.Errorf("specify a mode: --verify, --until-different, --into DIR, or --dump TXID")
+		return cmdline.UsageErrorf("specify a mode: --verify, --until-different, --into DIR, or --dump TXID")
 	case f.follow && f.to != 0:
-		return usage.Errorf("--until-different cannot be combined with --to")
+		return cmdline.UsageErrorf("--until-different cannot be combined with --to")
 	case f.dump != 0 && (f.from != 1 || f.to != 0):
-		return usage.Errorf("--dump prints one batch and cannot be combined with --from or --to")
+		return cmdline.UsageErrorf("--dump prints one batch and cannot be combined with --from or --to")
 	case f.dump == 0 && f.format != FormatTable:
-		return usage.Errorf("--format is for --dump")
+		return cmdline.UsageErrorf("--format is for --dump")
 	case f.to != 0 && f.to < f.from:
-		return usage.Errorf("--to %d is below --from %d", f.to, f.from)
+		return cmdline.UsageErrorf("--to %d is below --from %d", f.to, f.from)
 	case f.least < 0 || f.least > 0 && f.dump != 0:
-		return usage.Errorf("--min-batches must not be negative, and cannot be combined with --dump")
+		return cmdline.UsageErrorf("--min-batches must not be negative, and cannot be combined with --dump")
 	case f.procs < 0:
-		return usage.Errorf("--procs %d is negative", f.procs)
+		return cmdline.UsageErrorf("--procs %d is negative", f.procs)
 	case hclog.LevelFromString(f.logLevel) == hclog.NoLevel:
-		return usage.Errorf("--log-level %q: expected trace, debug, info, warn or error", f.logLevel)
+		return cmdline.UsageErrorf("--log-level %q: expected trace, debug, info, warn or error", f.logLevel)
 	}
 	return CheckFormat(f.format)
 }
@@ -155,7 +155,7 @@ func replayLine(rep replay.Report) string {
 	case rep.Kept > 0 && rep.Kept == rep.Batches:
 		changes += " (key by key)"
 	case rep.Kept > 0:
-		changes += fmt.Sprintf(" (of %s batches key by key)", humanize.Int(rep.Kept))
+		changes += fmt.Sprintf(" (of %s batches key by key)", phrase.Int(rep.Kept))
 	}
 	what := "input and " + changes
 	if rep.States {
@@ -164,12 +164,13 @@ func replayLine(rep replay.Report) string {
 	rate := int64(float64(rep.Records) / max(rep.Took.Seconds(), 1e-3))
 	how := "byte for byte"
 	var except []string
-	if rep.Reworded > 0 || rep.TextDiffers {
+	if rep.TextDiffers {
 		except = append(except, "the text of rejected rows")
 	}
 	if rep.Adopted > 0 {
-		except = append(except, "the private rows of converted operators")
-	} else if rep.PrivateDiffers {
+		except = append(except, "the changes of batches whose digests were adopted")
+	}
+	if rep.PrivateDiffers {
 		except = append(except, "the layout of operators' private rows, which depends on the release and the memory limit")
 	}
 	if rep.KeptOutputs > 0 {
@@ -179,20 +180,16 @@ func replayLine(rep replay.Report) string {
 		how = "except for " + strings.Join(except, " and ")
 	}
 	line := fmt.Sprintf("%s batches, %s records: %s equal (%s), %s records/s",
-		humanize.Int(rep.Batches), humanize.Int(rep.Records), what, how, humanize.Int(rate))
-	if rep.Reworded > 0 {
-		line += fmt.Sprintf("\n%s batches were recorded under semantics version 1, whose digests include error messages that "+
-			"have changed since: any dead letters of these were compared by count only", humanize.Int(rep.Reworded))
-	}
+		phrase.Int(rep.Batches), phrase.Int(rep.Records), what, how, phrase.Int(rate))
 	if rep.Adopted > 0 {
-		line += fmt.Sprintf("\n%s batches were recorded with operators that this release replaces: their input and the states that "+
-			"can be queried were compared, and the recorded digests of private states and sinks, and the recorded chain, were adopted",
-			humanize.Int(rep.Adopted))
+		line += fmt.Sprintf("\n%s batches were recorded by an earlier release (semantics version 1 or 2), whose digests "+
+			"this one cannot compute: their input and counts were compared, and their digests and chain were adopted",
+			phrase.Int(rep.Adopted))
 	}
 	if rep.KeptOutputs > 0 {
 		batches := fmt.Sprintf("txid %d", rep.LastKeptOutput)
 		if rep.KeptOutputs > 1 {
-			batches = fmt.Sprintf("%s batches up to %s", humanize.Int(rep.KeptOutputs), batches)
+			batches = fmt.Sprintf("%s batches up to %s", phrase.Int(rep.KeptOutputs), batches)
 		}
 		line += "\nin " + batches + ", sinks have kept the output of an earlier attempt (keep-output): " +
 			"their digests were adopted from the ledger, which names the sinks and the offsets"

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -37,7 +37,7 @@ func newReplayProgress(w io.Writer, o *replay.Options) *replayProgress {
 }
 
 func (p *replayProgress) figures() string {
-	return fmt.Sprintf("%s of %s batches, %s records", humanize.Int(p.batches.Load()), humanize.Int(p.total.Load()), humanize.Int(p.records.Load()))
+	return fmt.Sprintf("%s of %s batches, %s records", phrase.Int(p.batches.Load()), phrase.Int(p.total.Load()), phrase.Int(p.records.Load()))
 }
 
 func (p *replayProgress) follow() {

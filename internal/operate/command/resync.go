@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 )
 
 func resyncCommand(a *app) *cobra.Command {
@@ -71,7 +71,7 @@ func (c console) resync(ctx context.Context, client *server.Client, tables []str
 	if err == nil {
 		fmt.Fprintf(c.err, "the pipeline is copying these tables again: %s\n", strings.Join(sources, ", "))
 	}
-	return usage.IfConfiguration(err)
+	return cmdline.UsageIfConfiguration(err)
 }
 
 func detachCommand(a *app) *cobra.Command {

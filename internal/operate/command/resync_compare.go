@@ -4,18 +4,18 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/safetext"
-	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 )
 
 // compareTables is resync --dry-run for a running daemon.
 func (c console) compareTables(ctx context.Context, client *server.Client, tables []string) error {
 	all, err := client.CompareTables(ctx, tables)
 	if err != nil {
-		return usage.IfConfiguration(err)
+		return cmdline.UsageIfConfiguration(err)
 	}
 	return c.printComparisons(all, "run the command without --dry-run to repair that")
 }
@@ -51,5 +51,5 @@ func (c console) printComparisons(all []server.TableComparison, advice string) e
 	if total == 0 {
 		return nil
 	}
-	return fmt.Errorf("%s from the database; %s", humanize.Count(total, "row differs", "rows differ"), advice)
+	return fmt.Errorf("%s from the database; %s", phrase.Count(total, "row differs", "rows differ"), advice)
 }

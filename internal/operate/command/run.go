@@ -14,14 +14,12 @@ import (
 
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
-	"github.com/tridentd/tridentd/internal/base/envdir"
 	"github.com/tridentd/tridentd/internal/base/safetext"
-	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/operate/backend"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/internal/operate/sdnotify"
 	"github.com/tridentd/tridentd/internal/runtime/run"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 )
 
 // Runner runs a pipeline with its HTTP interface, progress display and signal handling. Flags set its fields.
@@ -151,39 +149,39 @@ func (r *Runner) Peer(worker string) *Runner {
 // Check validates the flags.
 func (r *Runner) Check() error {
 	if r.until != "" && r.until != "caught-up" {
-		return usage.Errorf("--until %q: the only choice is caught-up", r.until)
+		return cmdline.UsageErrorf("--until %q: the only choice is caught-up", r.until)
 	}
 	if r.drain && r.until == "" {
-		return usage.Errorf("--drain needs --until caught-up")
+		return cmdline.UsageErrorf("--drain needs --until caught-up")
 	}
 	if r.watch && r.follower == nil {
-		return usage.Errorf("--watch needs a pipeline file")
+		return cmdline.UsageErrorf("--watch needs a pipeline file")
 	}
 	if r.watch && (r.until != "" || r.standby) {
-		return usage.Errorf("--watch cannot be used with --until or --standby, because such a run does not reload")
+		return cmdline.UsageErrorf("--watch cannot be used with --until or --standby, because such a run does not reload")
 	}
 	if r.latest != "" && r.revision == "" {
-		return usage.Errorf("--latest-revision needs --revision")
+		return cmdline.UsageErrorf("--latest-revision needs --revision")
 	}
 	if r.startOver && r.standby {
-		return usage.Errorf("--start-over cannot be used with --standby: stop all replicas, and start one without it")
+		return cmdline.UsageErrorf("--start-over cannot be used with --standby: stop all replicas, and start one without it")
 	}
 	if r.onStop != "" && r.onStop != "exit" && r.onStop != "hold" {
-		return usage.Errorf("--on-stop %q: expected exit or hold", r.onStop)
+		return cmdline.UsageErrorf("--on-stop %q: expected exit or hold", r.onStop)
 	}
 	if hclog.LevelFromString(r.logLevel) == hclog.NoLevel {
-		return usage.Errorf("--log-level %q: expected trace, debug, info, warn or error", r.logLevel)
+		return cmdline.UsageErrorf("--log-level %q: expected trace, debug, info, warn or error", r.logLevel)
 	}
 	if r.logFormat != "text" && r.logFormat != "json" {
-		return usage.Errorf("--log-format %q: expected text or json", r.logFormat)
+		return cmdline.UsageErrorf("--log-format %q: expected text or json", r.logFormat)
 	}
 	if r.procs < 0 {
-		return usage.Errorf("--procs %d is negative", r.procs)
+		return cmdline.UsageErrorf("--procs %d is negative", r.procs)
 	}
 	if !(r.twice >= 0 && r.twice <= 1) {
-		return usage.Errorf("--check-determinism %v: expected a fraction between 0 and 1", r.twice)
+		return cmdline.UsageErrorf("--check-determinism %v: expected a fraction between 0 and 1", r.twice)
 	}
-	return usage.Wrap(r.listen.config().Check())
+	return cmdline.UsageError(r.listen.config().Check())
 }
 
 func (r *Runner) logger(w io.Writer) hclog.Logger {
@@ -195,7 +193,7 @@ func (r *Runner) Run(ctx context.Context, t *datadir.Target, s *Stopper, stderr 
 	if err := r.Check(); err != nil {
 		return err
 	}
-	if dir := os.Getenv(envdir.OutputVariable); dir != "" {
+	if dir := os.Getenv(cmdline.OutputDirVariable); dir != "" {
 		_ = os.MkdirAll(dir, 0o755) // a sink that needs it reports what is wrong
 	}
 	if r.follower != nil {
@@ -261,7 +259,7 @@ func (r *Runner) runOnce(
 		}
 		return r.serveFailedStart(ctx, t, s, runError(err))
 	}
-	defer h.Supervisor().AddReader(door)() // for a standby that follows a journal
+	defer run.Of(h).AddReader(door)() // for a standby that follows a journal
 	boundHeap(h.MemoryLimit())
 	s.passOn(h)
 	b, socketDir := backend.New(h, s.Stop), h.Dir()
@@ -293,10 +291,10 @@ func (r *Runner) runOnce(
 	closeServer(ctx, serving, log)
 	if door.WasOpened() { // otherwise the committed txid is unknown
 		obs.Resumed(h.Status().Txid) // a refused start has not reported it
-		printSummary(messages, bar.line(), new(h.Status()), run.PlanOf(h.Supervisor()).Outline)
+		printSummary(messages, bar.line(), new(h.Status()), run.Of(h).Plan().Outline)
 	}
 	if err == nil && r.until != "" && bar.tty {
-		printResultNames(messages, run.PlanOf(h.Supervisor()), new(h.Status()))
+		printResultNames(messages, run.Of(h).Plan(), new(h.Status()))
 	}
 	return next, runError(err)
 }

@@ -12,11 +12,10 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/operate/backend"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 )
 
 // follower reloads a running pipeline on SIGHUP and, with --watch, whenever its file is saved.
@@ -44,15 +43,15 @@ func (c *catalog) followFile(args []string, watch bool) *follower {
 	}
 	load := func() (*engine.Pipeline, error) {
 		p, err := c.load(args[0])
-		return p, usage.Wrap(notReloaded(err))
+		return p, cmdline.UsageError(notReloaded(err))
 	}
 	file := backend.OpenFile(args[0], func() (*plan.Plan, error) {
 		p, err := load()
 		if err != nil {
 			return nil, err
 		}
-		pl, err := released.Unwrap(p.Plan())
-		return pl, usage.Wrap(err)
+		pl, err := p.Plan()
+		return pl, cmdline.UsageError(err)
 	})
 	if file == nil {
 		return nil

@@ -14,13 +14,13 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/delay"
-	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/change/definition"
 	"github.com/tridentd/tridentd/internal/operate/backend"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/internal/operate/sdnotify"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 )
 
 // With --on-stop hold, the process outlives a permanent failure of its pipeline. A reload then starts the pipeline again.
@@ -133,7 +133,7 @@ func (f *follower) reread(old *datadir.Target) (*datadir.Target, error) {
 		return nil, err
 	}
 	if p.Name() != old.Plan.Name {
-		return nil, usage.Errorf("a change of the pipeline's name needs a restart: undo that change, or restart the process")
+		return nil, cmdline.UsageErrorf("a change of the pipeline's name needs a restart: undo that change, or restart the process")
 	}
 	t, err := datadir.NewTarget(p, old.Root)
 	if err != nil {

@@ -12,13 +12,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/platform"
-	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/savepoint"
-	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -30,7 +30,7 @@ func savepointCommand(a *app) *cobra.Command {
 			"checksum of each file. Creating one does not stop the pipeline.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return usage.Errorf("unknown command %q; %s savepoint --help lists them", args[0], a.help.program)
+				return cmdline.UsageErrorf("unknown command %q; %s savepoint --help lists them", args[0], a.help.program)
 			}
 			return cmd.Help()
 		},
@@ -62,11 +62,11 @@ func (f *savepointFlags) with(
 		return err
 	}
 	if len(rest) != n {
-		return usage.Errorf("expected after the pipeline: %s", what)
+		return cmdline.UsageErrorf("expected after the pipeline: %s", what)
 	}
 	place, err := t.Savepoints(ctx, f.place)
 	if err != nil {
-		return usage.IfConfiguration(err)
+		return cmdline.UsageIfConfiguration(err)
 	}
 	defer place.Close() //nolint:errcheck // every write has been acknowledged
 	return do(t, place, rest)
@@ -165,7 +165,7 @@ func savepointList(a *app) *cobra.Command {
 			}
 			return f.with(cmd.Context(), a, args, 0, "no further argument", func(_ *datadir.Target, place savepoint.Place, _ []string) error {
 				all, err := place.List(cmd.Context())
-				return errors.Join(printSavepoints(a.out, format, all...), usage.IfConfiguration(err))
+				return errors.Join(printSavepoints(a.out, format, all...), cmdline.UsageIfConfiguration(err))
 			})
 		},
 	}
@@ -207,9 +207,9 @@ func savepointVerify(a *app) *cobra.Command {
 			return f.with(cmd.Context(), a, args, 1, "the savepoint's name", func(_ *datadir.Target, place savepoint.Place, rest []string) error {
 				info, err := place.Verify(cmd.Context(), rest[0])
 				if err != nil {
-					return usage.IfConfiguration(err)
+					return cmdline.UsageIfConfiguration(err)
 				}
-				fmt.Fprintf(a.out, "%s: txid %d, %d files, %s bytes: intact\n", info.Name, info.Txid, len(info.Files), humanize.Int(info.Bytes))
+				fmt.Fprintf(a.out, "%s: txid %d, %d files, %s bytes: intact\n", info.Name, info.Txid, len(info.Files), phrase.Int(info.Bytes))
 				return nil
 			})
 		},
@@ -234,7 +234,7 @@ func savepointRemove(a *app) *cobra.Command {
 						return err
 					}
 				}
-				return usage.IfConfiguration(place.Remove(cmd.Context(), rest[0]))
+				return cmdline.UsageIfConfiguration(place.Remove(cmd.Context(), rest[0]))
 			})
 		},
 	}
@@ -264,7 +264,7 @@ func exportSavepoint(ctx context.Context, stderr io.Writer, place savepoint.Plac
 	tmp := to + ".partial"
 	out, err := os.Create(tmp)
 	if err != nil {
-		return usage.Wrap(err)
+		return cmdline.UsageError(err)
 	}
 	defer func() {
 		if err != nil {
@@ -276,7 +276,7 @@ func exportSavepoint(ctx context.Context, stderr io.Writer, place savepoint.Plac
 		err = out.Sync()
 	}
 	if err = errors.Join(err, out.Close()); err != nil {
-		return usage.IfConfiguration(err)
+		return cmdline.UsageIfConfiguration(err)
 	}
 	if err := os.Rename(tmp, to); err != nil {
 		return err
@@ -284,7 +284,7 @@ func exportSavepoint(ctx context.Context, stderr io.Writer, place savepoint.Plac
 	if err := platform.SyncDir(filepath.Dir(to)); err != nil {
 		return err
 	}
-	fmt.Fprintf(stderr, "%s: txid %d, %s bytes\n", to, info.Txid, humanize.Int(info.Bytes))
+	fmt.Fprintf(stderr, "%s: txid %d, %s bytes\n", to, info.Txid, phrase.Int(info.Bytes))
 	return nil
 }
 
@@ -301,12 +301,12 @@ func savepointImport(a *app) *cobra.Command {
 			return f.with(cmd.Context(), a, args, 1, "the file to read", func(_ *datadir.Target, place savepoint.Place, rest []string) error {
 				in, err := os.Open(rest[0])
 				if err != nil {
-					return usage.Wrap(err)
+					return cmdline.UsageError(err)
 				}
 				defer in.Close() //nolint:errcheck // it was only read
 				info, err := place.Import(cmd.Context(), in, rest[0], name)
 				if err != nil {
-					return usage.IfConfiguration(err)
+					return cmdline.UsageIfConfiguration(err)
 				}
 				sweepPlace(cmd.Context(), a.err, place)
 				return printSavepoints(a.out, format, info)

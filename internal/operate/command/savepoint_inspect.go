@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
-	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -31,7 +31,7 @@ func savepointInspect(a *app) *cobra.Command {
 			return f.with(cmd.Context(), a, args, 1, "the savepoint's name", func(_ *datadir.Target, place savepoint.Place, rest []string) error {
 				info, err := place.Load(cmd.Context(), rest[0])
 				if err != nil {
-					return usage.IfConfiguration(err)
+					return cmdline.UsageIfConfiguration(err)
 				}
 				if format == FormatTable {
 					info.States = withoutInternalStates(a.words(), info.States, func(s pebblestate.StateDigest) string {

@@ -6,7 +6,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"
 
-	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 )
 
@@ -16,7 +16,7 @@ func sinksCommand(a *app) *cobra.Command {
 		Short: "Reset the progress of sinks and dead letters",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return usage.Errorf("unknown command sinks %q; %s sinks --help lists them", args[0], a.help.program)
+				return cmdline.UsageErrorf("unknown command sinks %q; %s sinks --help lists them", args[0], a.help.program)
 			}
 			return cmd.Help()
 		},

@@ -1,19 +1,20 @@
 package command
 
 import (
-	"bytes"
 	"context"
 	"encoding/csv"
 	"fmt"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/tridentd/tridentd/internal/base/humanize"
-	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 )
 
 // deleteFlags are the settings of state delete.
@@ -38,7 +39,7 @@ func stateDeleteCommand(a *app) *cobra.Command {
 			a.help.example("state delete", "shop.sql", "customers --keys erased.csv --yes"),
 		),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return usage.IfConfiguration(f.run(cmd.Context(), a, args))
+			return cmdline.UsageIfConfiguration(f.run(cmd.Context(), a, args))
 		},
 	}
 	a.dataFlag(cmd, &f.data)
@@ -72,19 +73,18 @@ func (f *deleteFlags) run(ctx context.Context, a *app, args []string) (err error
 func (f *deleteFlags) readKeys(args []string) ([][]string, error) {
 	hasKey, hasFile := len(args) > 1, f.keys != ""
 	if len(args) == 0 || hasKey == hasFile {
-		return nil, usage.Errorf("expected after the pipeline: a name, and then either the values of one key or --keys")
+		return nil, cmdline.UsageErrorf("expected after the pipeline: a name, and then either the values of one key or --keys")
 	}
 	if hasKey {
 		return [][]string{args[1:]}, nil
 	}
 	text, err := os.ReadFile(f.keys)
 	if err != nil {
-		return nil, usage.Errorf("--keys: %w", err)
+		return nil, cmdline.UsageErrorf("--keys: %w", err)
 	}
-	const byteOrderMark = "\ufeff"
-	keys, err := csv.NewReader(bytes.NewReader(bytes.TrimPrefix(text, []byte(byteOrderMark)))).ReadAll()
+	keys, err := csv.NewReader(strings.NewReader(safetext.Decode(text))).ReadAll()
 	if err != nil {
-		return nil, usage.Errorf("--keys %s: %w", f.keys, err)
+		return nil, cmdline.UsageErrorf("--keys %s: %w", f.keys, err)
 	}
 	return keys, nil
 }
@@ -100,7 +100,7 @@ func (f *deleteFlags) request(ctx context.Context, a *app, deleteKeys datadir.De
 		fmt.Fprintf(a.out, "no row has the key %q\n", key)
 	}
 	if len(preview.Views) > 0 {
-		fmt.Fprintf(a.out, "the same groups are also deleted for %s\n", humanize.And(preview.Views))
+		fmt.Fprintf(a.out, "the same groups are also deleted for %s\n", phrase.And(preview.Views))
 	}
 	if err := a.confirm(f.yes, "Delete?"); err != nil {
 		return err

@@ -11,13 +11,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/operate/backend"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -163,7 +163,7 @@ func printStatus(w io.Writer, st *server.Status, format, program string) error {
 		printSessions(w, st.Postgres)
 	}
 	if l := st.Ledger; format == FormatTable && l != nil {
-		fmt.Fprintf(w, "ledger from txid %d on: %s bytes\n", l.First, humanize.Int(l.Bytes))
+		fmt.Fprintf(w, "ledger from txid %d on: %s bytes\n", l.First, phrase.Int(l.Bytes))
 		if l.ReplayFrom > 0 {
 			age := max(time.Since(l.ReplaySince), 0).Round(time.Second)
 			fmt.Fprintf(w, "  a replay reaches back %s, to txid %d (%s)\n", age, l.ReplayFrom, l.ReplaySince.Format(time.RFC3339))
@@ -191,7 +191,7 @@ func printStatus(w io.Writer, st *server.Status, format, program string) error {
 func printSavepointStatus(w io.Writer, s *server.SavepointStatus) {
 	last := "none yet"
 	if s.Name != "" {
-		last = fmt.Sprintf("last %s, %s bytes", s.Name, humanize.Int(s.Bytes))
+		last = fmt.Sprintf("last %s, %s bytes", s.Name, phrase.Int(s.Bytes))
 	}
 	fmt.Fprintf(w, "savepoints in %s: %s\n", s.Place, last)
 	if e := s.Error; e != nil {

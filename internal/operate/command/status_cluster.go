@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/base/humanize"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/server"
 )
 
 // statusWithEnds returns a daemon's status. Only the leader watches the ends of the partitions, so any other process
@@ -40,8 +40,8 @@ func printCluster(w io.Writer, c *server.ClusterStatus) {
 	if c.Master != "" {
 		master = "master " + c.Master
 	}
-	fmt.Fprintf(w, "cluster: %s, %s, %s\n", humanize.Count(int64(len(c.Workers)), "worker", "workers"),
-		humanize.Count(int64(len(c.Slots)), "slot", "slots"), master)
+	fmt.Fprintf(w, "cluster: %s, %s, %s\n", phrase.Count(int64(len(c.Workers)), "worker", "workers"),
+		phrase.Count(int64(len(c.Slots)), "slot", "slots"), master)
 	owned := map[string][]string{}
 	for _, s := range c.Slots {
 		owned[s.Worker] = append(owned[s.Worker], strconv.Itoa(s.Slot))
@@ -63,9 +63,9 @@ func printCluster(w io.Writer, c *server.ClusterStatus) {
 		if s.Phase != "restoring" {
 			continue
 		}
-		read := humanize.Int(s.Restored)
+		read := phrase.Int(s.Restored)
 		if s.Total > 0 {
-			read += " of about " + humanize.Int(s.Total)
+			read += " of about " + phrase.Int(s.Total)
 		}
 		fmt.Fprintf(w, "  slot %d is restoring: %s bytes\n", s.Slot, read)
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 )
 
 func TestWaitsOfAnEarlierReleaseAreNoError(t *testing.T) {

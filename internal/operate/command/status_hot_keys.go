@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 )
 
 // printHotKeys prints a line for each operator that has a hot key, and an empty line after them.

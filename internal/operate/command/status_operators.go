@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/doctor"
-	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -80,10 +80,10 @@ func printOperators(w io.Writer, all []server.OperatorStats, internals bool) err
 		writes := "-"
 		fraction := "-"
 		if op.Kind != "source" {
-			retractions, reads = humanize.Int(op.Retractions), humanize.Int(op.Reads)
+			retractions, reads = phrase.Int(op.Retractions), phrase.Int(op.Reads)
 		}
 		if len(op.States) > 0 {
-			writes = humanize.Int(op.Writes)
+			writes = phrase.Int(op.Writes)
 		}
 		if total > 0 {
 			fraction = fmt.Sprintf("%.0f%%", 100*op.Seconds/total)
@@ -95,8 +95,8 @@ func printOperators(w io.Writer, all []server.OperatorStats, internals bool) err
 		}
 		var row []value.Value
 		for _, cell := range []string{
-			kind, name, humanize.Int(op.RowsIn), retractions, optional(op.RowsOut, humanize.Int),
-			humanize.Int(op.Filtered), humanize.Int(op.Rejected), reads, writes, optional(op.DiskBytes, doctor.Bytes),
+			kind, name, phrase.Int(op.RowsIn), retractions, optional(op.RowsOut, phrase.Int),
+			phrase.Int(op.Filtered), phrase.Int(op.Rejected), reads, writes, optional(op.DiskBytes, doctor.Bytes),
 			took.String(), fraction,
 		} {
 			row = append(row, value.StringOf(cell))

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/pgport"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 )
 
 // printSessions prints the number of sessions, the longest-running of those that are not idle, and the last slow queries.

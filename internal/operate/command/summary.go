@@ -9,12 +9,12 @@ import (
 
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
-	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/internal/op/failing"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 )
 
 // causesInLine is how many causes of rejected rows the last line of a run shows.
@@ -47,10 +47,10 @@ func printSummary(w io.Writer, figures string, st *engine.Status, words *plan.Ou
 		}
 	}
 	if more := len(st.Rejected) - causesInLine; more > 0 {
-		causes = append(causes, "and "+humanize.Count(int64(more), "other cause", "other causes"))
+		causes = append(causes, "and "+phrase.Count(int64(more), "other cause", "other causes"))
 	}
 	if total > 0 {
-		figures += fmt.Sprintf("  %s rejected: %s", humanize.Int(total), strings.Join(causes, "; "))
+		figures += fmt.Sprintf("  %s rejected: %s", phrase.Int(total), strings.Join(causes, "; "))
 	}
 	fmt.Fprintln(w, figures)
 }
@@ -129,7 +129,7 @@ func behindText(m *engine.MirrorStatus) string {
 
 // rejectionsText describes the rejected rows of one cause.
 func rejectionsText(r server.RejectedStatus) string {
-	text := fmt.Sprintf("%s %s in %s", humanize.Int(r.Count), r.Kind, r.Step)
+	text := fmt.Sprintf("%s %s in %s", phrase.Int(r.Count), r.Kind, r.Step)
 	if r.DeadLetters {
 		text += " (dead letters)"
 	}

@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/sorting"
-	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -71,7 +71,7 @@ type heldTransaction struct {
 func (f *transactionFlags) run(ctx context.Context, c console, t *datadir.Target) error {
 	pl := t.Plan
 	if !slices.ContainsFunc(pl.Sinks, func(s *plan.Sink) bool { return s.Transactions != nil }) {
-		return usage.Errorf("pipeline %s has no sink with transactions on a server: only Kafka sinks have them", pl.Name)
+		return cmdline.UsageErrorf("pipeline %s has no sink with transactions on a server: only Kafka sinks have them", pl.Name)
 	}
 	if f.settle {
 		unlock, err := t.Lock(ctx)
@@ -117,7 +117,7 @@ func (f *transactionFlags) run(ctx context.Context, c console, t *datadir.Target
 		fmt.Fprintln(c.err, "nothing to settle: none is open")
 		return nil
 	}
-	if err := c.confirm(f.yes, fmt.Sprintf("Settle %s?", humanize.Count(int64(len(open)), "transaction", "transactions"))); err != nil {
+	if err := c.confirm(f.yes, fmt.Sprintf("Settle %s?", phrase.Count(int64(len(open)), "transaction", "transactions"))); err != nil {
 		return err
 	}
 	for _, x := range open {

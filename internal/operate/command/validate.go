@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/mattn/go-runewidth"
 	"github.com/spf13/cobra"
 
 	"github.com/tridentd/tridentd/internal/base/safetext"
@@ -142,10 +143,10 @@ func writeSections(b *strings.Builder, all []section) {
 		}
 		width := 0
 		for _, r := range s.remarks {
-			width = max(width, len(r.What))
+			width = max(width, runewidth.StringWidth(r.What))
 		}
 		for _, r := range s.remarks {
-			fmt.Fprintf(b, "  %-*s  %s\n", width, r.What, r.Says)
+			fmt.Fprintf(b, "  %s  %s\n", runewidth.FillRight(r.What, width), r.Says)
 		}
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 )
@@ -68,7 +68,7 @@ func columnsText(r *plan.Relation) string {
 func relationLines(pl *plan.Plan, r *plan.Relation) []string {
 	lines := slices.Clone(r.Details)
 	if len(r.Reads) > 0 {
-		lines = append(lines, "reads "+humanize.And(r.Reads))
+		lines = append(lines, "reads "+phrase.And(r.Reads))
 	}
 	if i := slices.IndexFunc(pl.Report.Streams, func(s plan.Remark) bool { return s.What == r.Name }); i >= 0 {
 		lines = append(lines, "its rows are "+pl.Report.Streams[i].Says)
@@ -81,7 +81,7 @@ func relationLines(pl *plan.Plan, r *plan.Relation) []string {
 		for _, c := range pl.SQLColumns[part] {
 			columns = append(columns, c.Name)
 		}
-		lines = append(lines, "maintains "+part+", with "+humanize.And(columns))
+		lines = append(lines, "maintains "+part+", with "+phrase.And(columns))
 	}
 	switch {
 	case r.Kind == plan.KindSink && !r.Refused:

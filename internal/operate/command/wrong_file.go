@@ -13,7 +13,6 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/secret"
-	"github.com/tridentd/tridentd/internal/base/usage"
 )
 
 // missingFileError says that a command's arguments do not begin with a pipeline's file.
@@ -153,11 +152,11 @@ func (h help) suggestInit(args []string, err error) error {
 	command := fmt.Sprintf("%s init --sql %s", h.program, cmdline.Quote(file))
 	switch ext := strings.ToLower(filepath.Ext(file)); {
 	case slices.Contains(dataExtensions, ext) && len(namedLike(file, pipelineFilesHere())) > 0: // init has written it
-		return usage.Wrap(&missingFileError{args: args, isData: true})
+		return cmdline.UsageError(&missingFileError{args: args, isData: true})
 	case slices.Contains(dataExtensions, ext):
-		return usage.Errorf("%s is data, not a pipeline in SQL or YAML. To write a pipeline that reads it, run:\n  %s", file, command)
+		return cmdline.UsageErrorf("%s is data, not a pipeline in SQL or YAML. To write a pipeline that reads it, run:\n  %s", file, command)
 	case ext == ".json" || ext == ".txt": // these may also hold a pipeline with a mistake
-		return usage.Errorf("%w\nIf %s is data, write a pipeline that reads it:\n  %s", err, file, command)
+		return cmdline.UsageErrorf("%w\nIf %s is data, write a pipeline that reads it:\n  %s", err, file, command)
 	}
-	return usage.Wrap(err)
+	return cmdline.UsageError(err)
 }

@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/delay"
-	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/runtime/query"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/pebblestate"
-	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -34,7 +34,7 @@ func (t *Target) refuseRunning(ctx context.Context) error {
 }
 
 func (t *Target) errRunning() error {
-	return usage.Errorf("a daemon is using %s: stop it first", t.Dir)
+	return cmdline.UsageErrorf("a daemon is using %s: stop it first", t.Dir)
 }
 
 // isRunning reports whether a process answers on the control socket, unless it is held and so has left the directory.

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"path/filepath"
 
-	"github.com/tridentd/tridentd/internal/base/usage"
-	"github.com/tridentd/tridentd/internal/client/fabric"
-	"github.com/tridentd/tridentd/internal/runtime/cluster/share"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/cluster/fabric"
+	"github.com/tridentd/tridentd/internal/cluster/share"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/savepoint"
@@ -21,12 +21,12 @@ func (t *Target) gather(ctx context.Context, db *pebblestate.DB) error {
 		return share.Gather(ctx, db, nil)
 	}
 	if t.Plan == nil || t.Plan.Cluster == nil {
-		return usage.Errorf("%s belongs to a cluster, whose %d slots keep the rows in Kafka: "+
+		return cmdline.UsageErrorf("%s belongs to a cluster, whose %d slots keep the rows in Kafka: "+
 			"name a pipeline file that has the setting cluster", t.Dir, placed.Slots)
 	}
 	f, err := t.Plan.Cluster.Open(fabric.Options{Pipeline: t.Plan.Name, Slots: placed.Slots, Logger: quiet().Logger})
 	if err != nil {
-		return usage.Wrap(err)
+		return cmdline.UsageError(err)
 	}
 	defer f.Close()
 	return share.Gather(ctx, db, f)

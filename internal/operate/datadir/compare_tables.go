@@ -8,8 +8,8 @@ import (
 
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/runtime/inbox"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/pebblestate"
-	"github.com/tridentd/tridentd/server"
 )
 
 // CompareTables compares some tables of a stopped pipeline, or all if none is named, with their databases' present rows.

@@ -12,11 +12,11 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/delay"
-	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/run"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 )
 
 // DeleteKeys is like server.Client.DeleteKeys.
@@ -32,7 +32,7 @@ func Deleting(ctx context.Context, t *Target, f func(DeleteKeys) error) error {
 		}
 	}
 	if t.Plan.Cluster != nil {
-		return usage.Errorf("a cluster deletes keys only while it runs: send the request to its master")
+		return cmdline.UsageErrorf("a cluster deletes keys only while it runs: send the request to its master")
 	}
 	if err := t.Reading(ctx, func() error { return requireStore(ctx, t.Dir) }); err != nil {
 		return err
@@ -57,7 +57,7 @@ const readyEvery = 10 * time.Millisecond
 func DeleteIn(s *run.Supervisor) DeleteKeys {
 	return func(ctx context.Context, state string, d server.KeyDeletion) (server.DeletedKeys, error) {
 		for {
-			result, err := run.DeleteKeys(ctx, s, state, d)
+			result, err := s.DeleteKeys(ctx, state, d)
 			select {
 			case <-s.Done():
 				if err != nil {

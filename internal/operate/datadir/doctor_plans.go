@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/doctor"
-	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/change/definition"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -25,7 +25,7 @@ func PlanFindings(pl *plan.Plan, gains []definition.Gain, err error) (all []doct
 	for _, g := range gains {
 		all = append(all, doctor.Finding{
 			Level: doctor.Warn, Subject: plansSubject, Code: doctor.CodeSlowPlan,
-			Text:   "a rebuild would make " + humanize.And(g.Labels) + " cheaper to maintain",
+			Text:   "a rebuild would make " + phrase.And(g.Labels) + " cheaper to maintain",
 			Remedy: g.Remedy.Spell(pl.Speller()),
 		})
 	}

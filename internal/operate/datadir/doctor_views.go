@@ -9,10 +9,10 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/staleness"
-	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/server"
+	"github.com/tridentd/tridentd/internal/server"
 )
 
 // viewCodes has the statuses of tridentd.views that doctor reports. Drifts and loads have findings of their own.
@@ -63,7 +63,7 @@ type trialSource interface{ AssumePublished() }
 // ignores the store. Whatever a run would leave out is an error.
 func CheckFollowed(ctx context.Context, p *plan.Plan) ([]doctor.Finding, error) {
 	if p.Following.Views == nil {
-		return nil, usage.Errorf("the pipeline does not set connections.postgres.views; " +
+		return nil, cmdline.UsageErrorf("the pipeline does not set connections.postgres.views; " +
 			"to compare its tables with the database, run tridentd doctor")
 	}
 	source := p.Following.Views.Open()

@@ -9,13 +9,13 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
-	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/op/view"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/pebblestate"
-	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -28,7 +28,7 @@ func Explain(ctx context.Context, t *Target, q server.ExplainQuery) (x server.Ex
 	err = t.withHistory(ctx, func(h *history) error {
 		return withSnapshot(h.db, func(snap *pebblestate.Snapshot) (err error) {
 			x, err = h.explain(ctx, snap, q)
-			return usage.IfConfiguration(err)
+			return cmdline.UsageIfConfiguration(err)
 		})
 	})
 	return x, err
@@ -51,7 +51,7 @@ func (h *history) explain(
 		rows.texts = table.Texts()
 	}
 	if q.From > h.last {
-		return x, usage.Errorf("txid %d is not committed: the last is %d", q.From, h.last)
+		return x, cmdline.UsageErrorf("txid %d is not committed: the last is %d", q.From, h.last)
 	}
 	if err := answers.CheckRowsReadable(ctx, snap, schema.Name); err != nil {
 		return x, err
@@ -62,7 +62,7 @@ func (h *history) explain(
 	}
 	keyValues, err := query.Key(schema, key)
 	if err != nil || len(keyValues) != len(schema.Key) {
-		return x, usage.Errorf("%x is not the id of a row of %s", key, phrase.State(schema.Name))
+		return x, cmdline.UsageErrorf("%x is not the id of a row of %s", key, phrase.State(schema.Name))
 	}
 	if rows.texts != nil {
 		view.SpellScaled(keyValues, schema, key, current)
@@ -136,14 +136,14 @@ func findRow(
 	keys := [][]byte{q.ID}
 	switch {
 	case len(q.ID) > 0 && len(q.Keys) > 0:
-		return nil, nil, usage.Errorf("pass the row's key or its id, not both")
+		return nil, nil, cmdline.UsageErrorf("pass the row's key or its id, not both")
 	case len(q.ID) > 0:
 	case len(q.Keys) != len(s.Key):
 		var names []string
 		for _, c := range s.Key {
 			names = append(names, c.Name)
 		}
-		return nil, nil, usage.Errorf("pass one value for each key column of %s: %s", phrase.State(s.Name), strings.Join(names, ", "))
+		return nil, nil, cmdline.UsageErrorf("pass one value for each key column of %s: %s", phrase.State(s.Name), strings.Join(names, ", "))
 	default:
 		if keys, err = query.Prefixes(s, q.Keys); err != nil {
 			return nil, nil, err

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/txstate"
@@ -69,7 +69,7 @@ func ExportToGroup(ctx context.Context, t *Target, head *Head, group, source str
 // ExportToZooKeeper overwrites the status document of a stopped pipeline in ZooKeeper.
 func ExportToZooKeeper(ctx context.Context, t *Target, head *Head) (Exported, error) {
 	if t.Plan.Coordination == nil {
-		return Exported{}, usage.Errorf("pipeline %s names no ZooKeeper", t.Plan.Name)
+		return Exported{}, cmdline.UsageErrorf("pipeline %s names no ZooKeeper", t.Plan.Name)
 	}
 	if head.Running {
 		return Exported{}, errExportRunning(t.Plan, t.Plan.Coordination.Describe)
@@ -83,7 +83,7 @@ func ExportToZooKeeper(ctx context.Context, t *Target, head *Head) (Exported, er
 }
 
 func errNoKafka(pipeline string) error {
-	return usage.Errorf("pipeline %s has no such source that reads Kafka: there is nothing for a consumer group", pipeline)
+	return cmdline.UsageErrorf("pipeline %s has no such source that reads Kafka: there is nothing for a consumer group", pipeline)
 }
 
 func errExportRunning(pl *plan.Plan, what string) error {
@@ -122,7 +122,7 @@ func oneReader(st *Head, group string) error {
 	readers := map[string]string{}
 	for _, p := range st.Positions {
 		if other, ok := readers[p.Topic]; ok && other != p.Source && p.Topic != "" {
-			return usage.Errorf("sources %s and %s both read topic %s: group %s can hold the offsets of one of them; choose it with --source", other, p.Source, p.Topic, group)
+			return cmdline.UsageErrorf("sources %s and %s both read topic %s: group %s can hold the offsets of one of them; choose it with --source", other, p.Source, p.Topic, group)
 		}
 		readers[p.Topic] = p.Source
 	}

@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/scratch"
-	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/pebblestate"
-	"github.com/tridentd/tridentd/server"
 )
 
 // roundEvery is how often Follow checks for new commits. Each round costs the running pipeline a checkpoint.
@@ -55,7 +55,7 @@ func Follow(ctx context.Context, t *Target, o ReplayOptions) (total replay.Repor
 			return total, nil
 		}
 		if err != nil || total.Behind != nil || live == nil {
-			return total, usage.IfConfiguration(err)
+			return total, cmdline.UsageIfConfiguration(err)
 		}
 		// Wait until a batch commits or the process ends.
 		for live != nil && *live <= total.To && ctx.Err() == nil {

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/scratch"
 	"github.com/tridentd/tridentd/internal/base/sorting"
-	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -57,7 +57,7 @@ func (t *Target) withHistory(ctx context.Context, f func(*history) error) error 
 func (h *history) at(ctx context.Context, txid batch.Txid, f func(*pebblestate.Snapshot) error) error {
 	switch {
 	case txid > h.last:
-		return usage.Errorf("txid %d isn't committed: the last is %d", txid, h.last)
+		return cmdline.UsageErrorf("txid %d isn't committed: the last is %d", txid, h.last)
 	case txid == h.last:
 		return withSnapshot(h.db, f)
 	}
@@ -90,7 +90,7 @@ func (h *history) rebuild(ctx context.Context, txid batch.Txid) (*pebblestate.DB
 	base, err := h.build(ctx, txid, dir)
 	if err != nil {
 		if !h.trimmed(ctx, txid, dir) {
-			return nil, usage.IfConfiguration(err)
+			return nil, cmdline.UsageIfConfiguration(err)
 		}
 		return openOffline(ctx, dir)
 	}

@@ -10,9 +10,9 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/sorting"
-	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/client/storm"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -63,7 +63,7 @@ func PlanImport(ctx context.Context, t *Target, o ImportOptions) (*Import, error
 	case head.Running:
 		return nil, fmt.Errorf("pipeline %s is running: import requires a pipeline that has never run", t.Plan.Name)
 	case head.Txid > 0 || len(head.Positions) > 0:
-		return nil, usage.Errorf("pipeline %s has begun: %s is at txid %d. Import into another --data; or set its positions "+
+		return nil, cmdline.UsageErrorf("pipeline %s has begun: %s is at txid %d. Import into another --data; or set its positions "+
 			"by offsets reset; or remove %[2]s, if what it holds isn't wanted. To keep its results and take the offsets "+
 			"of a group, use offsets reset --to group:NAME", t.Plan.Name, t.Dir, head.Txid)
 	}
@@ -72,7 +72,7 @@ func PlanImport(ctx context.Context, t *Target, o ImportOptions) (*Import, error
 	}
 	moves, err := o.positions(ctx, t)
 	if err != nil {
-		return nil, usage.IfConfiguration(err)
+		return nil, cmdline.UsageIfConfiguration(err)
 	}
 	states, err := importedStates(t.Plan, o.States, o.StateFormat, moves)
 	if err != nil {
@@ -88,7 +88,7 @@ func (im *Import) Apply(ctx context.Context) (txstate.Entry, error) {
 	o := pebblestate.Options{Dir: t.Dir, Pipeline: t.Plan.Name, Shards: plan.DefaultShards, CreateIfMissing: true}
 	db, err := pebblestate.Open(ctx, o)
 	if err != nil {
-		return txstate.Entry{}, usage.IfConfiguration(err)
+		return txstate.Entry{}, cmdline.UsageIfConfiguration(err)
 	}
 	in := reset.Initial{From: im.origin, States: im.States}
 	for i := range im.Moves {
@@ -98,7 +98,7 @@ func (im *Import) Apply(ctx context.Context) (txstate.Entry, error) {
 	if err = t.gatherToChange(ctx, db); err == nil {
 		e, err = reset.Import(ctx, t.Plan, db, in, time.Now())
 	}
-	return e, usage.IfConfiguration(errors.Join(err, db.Close()))
+	return e, cmdline.UsageIfConfiguration(errors.Join(err, db.Close()))
 }
 
 // positions queries the origin and the sources, and determines where each partition starts.
@@ -120,7 +120,7 @@ func (o *ImportOptions) positions(ctx context.Context, t *Target) ([]ImportMove,
 		return len(o.Topics) > 0 && !slices.Contains(o.Topics, p.Topic)
 	})
 	if len(left.Positions) == 0 && !o.fromStart() {
-		return nil, usage.Errorf("%s knows no topic of --topic %s", o.Origin, strings.Join(o.Topics, ","))
+		return nil, cmdline.UsageErrorf("%s knows no topic of --topic %s", o.Origin, strings.Join(o.Topics, ","))
 	}
 	return o.match(left.Positions, exec.Survey(ctx, sources, nil, emitter.SurveyQuery{}))
 }
@@ -169,7 +169,7 @@ func (o *ImportOptions) match(positions []storm.Position, sources []exec.Surveye
 				continue
 			}
 			if other, ok := reader[at]; ok {
-				errs = append(errs, usage.Errorf("sources %s and %s both read %s-%d: choose one with --source",
+				errs = append(errs, cmdline.UsageErrorf("sources %s and %s both read %s-%d: choose one with --source",
 					other, s.Source, s.Topic, s.Number))
 			}
 			known, reader[at] = true, s.Source
@@ -192,7 +192,7 @@ func (o *ImportOptions) match(positions []storm.Position, sources []exec.Surveye
 		switch _, ok := reader[&positions[i]]; {
 		case ok:
 		case len(streams[topicPartition{p.Topic, p.Partition}]) > 1:
-			errs = append(errs, usage.Errorf("several streams read %s-%d: name the source that continues stream %s after "+
+			errs = append(errs, cmdline.UsageErrorf("several streams read %s-%d: name the source that continues stream %s after "+
 				"it, or remove %[3]s from --spout-id", p.Topic, p.Partition, p.Stream))
 		default:
 			errs = append(errs, batch.NewError(batch.Permanent, batch.CodeConfiguration, "import",
@@ -220,7 +220,7 @@ func (o *ImportOptions) move(s *emitter.Survey, found *storm.Position) (ImportMo
 		return m, s.Err
 	case from < s.Start && !o.SkipGone:
 		return m, refuse("pass --skip-gone to begin at the earliest available offset; the deleted records are never processed",
-			"%s were to be processed next and are gone: the earliest available offset is %d", humanize.Records(s.Start-from), s.Start)
+			"%s were to be processed next and are gone: the earliest available offset is %d", phrase.Records(s.Start-from), s.Start)
 	case s.LogEnd >= 0 && from > s.LogEnd:
 		return m, refuse("check that this is the cluster, and the topic, that the topology read",
 			"it is beyond the end offset, %d", s.LogEnd)

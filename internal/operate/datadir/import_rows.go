@@ -11,9 +11,9 @@ import (
 	"os"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/base/phrase"
-	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/client/storm"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -33,7 +33,7 @@ func importedStates(
 		}
 		enc, err := query.NewEncoder(schema, zero)
 		if err != nil {
-			return nil, usage.Wrap(fmt.Errorf("no rows can be imported: %w", err))
+			return nil, cmdline.UsageError(fmt.Errorf("no rows can be imported: %w", err))
 		}
 		current, err := tridentTxid(pl, schema, moves)
 		if err != nil && form != storm.Plain {
@@ -41,7 +41,7 @@ func importedStates(
 		}
 		f, err := os.Open(files[name])
 		if err != nil {
-			return nil, usage.Errorf("%s: %w", phrase.State(name), err)
+			return nil, cmdline.UsageErrorf("%s: %w", phrase.State(name), err)
 		}
 		rows, err := readRows(f, files[name], enc, form, current)
 		if err = errors.Join(err, f.Close()); err != nil {
@@ -64,7 +64,7 @@ func tridentTxid(pl *plan.Plan, schema state.Schema, moves []ImportMove) (int64,
 		case first == nil:
 			first = m.Found
 		case first.Current != m.Found.Current:
-			return 0, usage.Errorf("%s is computed from topics %s and %s, whose Trident streams are at txids %d and "+
+			return 0, cmdline.UsageErrorf("%s is computed from topics %s and %s, whose Trident streams are at txids %d and "+
 				"%d, so its values cannot be matched with the offsets. Deactivate the topology, wait until no batch is in "+
 				"flight, and import the current values with --state-format plain",
 				phrase.State(schema.Name), first.Topic, m.Found.Topic, first.Current, m.Found.Current)
@@ -106,7 +106,7 @@ func importable(pl *plan.Plan, name string) (state.Schema, func() []byte, error)
 	if near, ok := names.Nearest(name, have); ok {
 		hint = fmt.Sprintf("; did you mean %s?", near)
 	}
-	return state.Schema{}, nil, usage.Errorf("the pipeline keeps no state %q%s", name, hint)
+	return state.Schema{}, nil, cmdline.UsageErrorf("the pipeline keeps no state %q%s", name, hint)
 }
 
 // readRows reads one JSON object per line.
@@ -137,7 +137,7 @@ func readRows(r io.Reader, name string, enc *query.Encoder, form storm.Format, c
 		}
 	}
 	if len(errs) > 0 {
-		return nil, usage.Wrap(few(errs))
+		return nil, cmdline.UsageError(few(errs))
 	}
 	return rows, nil
 }

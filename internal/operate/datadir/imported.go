@@ -3,7 +3,7 @@ package datadir
 import (
 	"context"
 
-	"github.com/tridentd/tridentd/internal/runtime/definition"
+	"github.com/tridentd/tridentd/internal/change/definition"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 

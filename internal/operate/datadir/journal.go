@@ -9,9 +9,8 @@ import (
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/internal/base/phrase"
-	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/pebblestate"
-	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -57,13 +56,13 @@ func (t *Target) journaled(ctx context.Context, a access, f func() error) (err e
 	case running && !standby:
 		return f()
 	case standby && write && st.Cluster != nil:
-		return usage.Errorf("worker %s is using %s: stop all workers first", st.Cluster.Worker, t.Dir)
+		return cmdline.UsageErrorf("worker %s is using %s: stop all workers first", st.Cluster.Worker, t.Dir)
 	case standby && write:
-		return usage.Errorf("a standby is using %s: stop all replicas of the pipeline first", t.Dir)
+		return cmdline.UsageErrorf("a standby is using %s: stop all replicas of the pipeline first", t.Dir)
 	}
 	j, err := t.Plan.Journal.Open(quiet())
 	if err != nil {
-		return usage.Wrap(err)
+		return cmdline.UsageError(err)
 	}
 	defer func() { err = errors.Join(err, j.Close(ctx)) }()
 	if standby {

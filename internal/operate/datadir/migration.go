@@ -6,10 +6,9 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
-	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/change/migrate"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/internal/runtime/dirswap"
-	"github.com/tridentd/tridentd/internal/runtime/migrate"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -86,7 +85,7 @@ func (t *Target) errMigratesRunning() error {
 	if t.Plan.InGo {
 		return t.errRunning()
 	}
-	return usage.Errorf("a daemon is using %s: stop it first; or, to change the running pipeline, declare any decisions "+
+	return cmdline.UsageErrorf("a daemon is using %s: stop it first; or, to change the running pipeline, declare any decisions "+
 		"in its file and %s", t.Dir, cmdline.Reload.Run())
 }
 

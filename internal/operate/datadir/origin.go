@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/client/storm"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
@@ -40,7 +40,7 @@ func (o FromFile) String() string { return "file " + o.Path }
 func (o FromFile) read(context.Context, string, []*plan.Source) (*storm.Left, error) {
 	f, err := os.Open(o.Path)
 	if err != nil {
-		return nil, usage.Errorf("--path: %w", err)
+		return nil, cmdline.UsageErrorf("--path: %w", err)
 	}
 	defer f.Close() //nolint:errcheck // it was only read
 	return storm.ReadFile(o.Path, f)
@@ -131,7 +131,7 @@ func (o FromGroup) read(ctx context.Context, pipeline string, sources []*plan.So
 	case len(errs) > 0:
 		return nil, few(errs)
 	case len(left.Positions) == 0:
-		return nil, usage.Errorf("group %s holds no offset of a topic that the pipeline reads", o.Group)
+		return nil, cmdline.UsageErrorf("group %s holds no offset of a topic that the pipeline reads", o.Group)
 	}
 	return left, nil
 }

@@ -9,14 +9,13 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
-	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/client/archive"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/inbox"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/pebblestate"
-	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -75,7 +74,7 @@ func ReadHead(ctx context.Context, t *Target) (Head, error) {
 		return err
 	}
 	err := askOrRead(ctx, t.Dir, func(c *server.Client) (bool, error) { return false, ask(c) }, read)
-	if usage.Is(err) { // there is no store
+	if cmdline.IsUsageError(err) { // there is no store
 		return Head{}, nil
 	}
 	return s, err

@@ -8,12 +8,12 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/staleness"
+	"github.com/tridentd/tridentd/internal/change/decide"
+	"github.com/tridentd/tridentd/internal/change/definition"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/decide"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/query"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/pebblestate"
-	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -65,7 +65,14 @@ func (t *Target) warnIfEdited(ctx context.Context, db definition.Reader) {
 	if t.Plan == nil || t.Plan.Declared == nil {
 		return
 	}
-	if differs, _ := definition.Differs(ctx, db, t.Plan); differs { // the read reports a store that cannot be read
+	facts, err := definition.Read(ctx, db)
+	if err != nil { // the read reports a store that cannot be read
+		return
+	}
+	if upgrades, _ := facts.NeedsUpgrade(t.Plan); upgrades {
+		t.notef("warning: an earlier release has computed these rows, and the next start corrects some results; %s shows which",
+			cmdline.Migrate.With(cmdline.DryRun))
+	} else if differs, _ := facts.Differs(t.Plan); differs {
 		t.notef("warning: the file differs from the version that computed these rows; %s shows how",
 			cmdline.Migrate.With(cmdline.DryRun))
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/pebblestate"
 )
@@ -50,5 +50,5 @@ func Repair(ctx context.Context, t *Target, timeout time.Duration, approve func(
 		}
 		return approve(loss)
 	})
-	return repaired, usage.IfConfiguration(err)
+	return repaired, cmdline.UsageIfConfiguration(err)
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/platform"
 	"github.com/tridentd/tridentd/internal/base/scratch"
 	"github.com/tridentd/tridentd/internal/base/sorting"
-	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/savepoint"
@@ -54,10 +53,10 @@ func ReplayInto(ctx context.Context, t *Target, root string, o ReplayOptions) (r
 	into := filepath.Join(root, t.Plan.Name)
 	err = t.withStore(ctx, func(db *pebblestate.DB) (err error) {
 		if err := makeDir(root); err != nil {
-			return usage.Wrap(err)
+			return cmdline.UsageError(err)
 		}
 		if _, err := os.Lstat(into); err == nil {
-			return usage.Errorf("%s is there already: choose another directory", into)
+			return cmdline.UsageErrorf("%s is there already: choose another directory", into)
 		}
 		tmp, remove, err := scratch.Make(root, t.Plan.Name+".partial-")
 		if err != nil {
@@ -105,7 +104,7 @@ func (t *Target) verify(ctx context.Context, o replay.Options, progress replay.P
 	rep, err := replay.Verify(ctx, t.Plan, o)
 	stop()
 	if err != nil || o.Base {
-		return rep, usage.IfConfiguration(err)
+		return rep, cmdline.UsageIfConfiguration(err)
 	}
 	for _, c := range []*replay.PlanChange{rep.Since, rep.Behind} {
 		switch {
@@ -212,7 +211,7 @@ func Dump(ctx context.Context, t *Target, o DumpOptions) (different *replay.Diff
 		ro := o.of(t, h.db)
 		ro.From, ro.To = 0, o.Txid
 		if err := replay.Input(ctx, t.Plan, ro, o.Record); err != nil {
-			return usage.IfConfiguration(err)
+			return cmdline.UsageIfConfiguration(err)
 		}
 		if _, kept, err := h.db.Changes(ctx, o.Txid); err != nil {
 			return err
@@ -226,7 +225,7 @@ func Dump(ctx context.Context, t *Target, o DumpOptions) (different *replay.Diff
 		}
 		from, err := replay.Writes(ctx, t.Plan, ro, o.Write)
 		different = from.Different
-		return usage.IfConfiguration(err)
+		return cmdline.UsageIfConfiguration(err)
 	})
 	return different, err
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
-	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/reset"
 	"github.com/tridentd/tridentd/txstate"
@@ -97,7 +96,7 @@ func PlanReset(ctx context.Context, t *Target, o ResetOptions) (*Reset, error) {
 	}
 	for _, s := range sources {
 		if len(head.of(s.ID, true)) == 0 {
-			return nil, usage.Errorf("source %s has never been read: use its start setting instead", s.ID)
+			return nil, cmdline.UsageErrorf("source %s has never been read: use its start setting instead", s.ID)
 		}
 	}
 	ctx, cancel := WithTimeout(ctx, o.Timeout)
@@ -130,7 +129,7 @@ func PlanReset(ctx context.Context, t *Target, o ResetOptions) (*Reset, error) {
 		return nil, few(errs)
 	}
 	if len(moves) == 0 && !o.OutOfRange {
-		return nil, usage.Errorf("no partition matches this %s and %s", cmdline.Topic, cmdline.Partition)
+		return nil, cmdline.UsageErrorf("no partition matches this %s and %s", cmdline.Topic, cmdline.Partition)
 	}
 	moves = slices.DeleteFunc(moves, func(m ResetMove) bool { return m.From == m.To && m.Note == "" })
 	return &Reset{Head: head, Moves: moves, target: t}, nil
@@ -184,7 +183,7 @@ func (to ResetTo) move(s *emitter.Survey, saved []txstate.SavedPosition, committ
 	}
 	refuse := func(remedy phrase.Phrase, format string, args ...any) error {
 		err := phrase.NewError(batch.Permanent, batch.CodeConfiguration, "reset", fmt.Errorf(format, args...), remedy)
-		return usage.Wrap(err.At(s.Partition, batch.NoOffset))
+		return cmdline.UsageError(err.At(s.Partition, batch.NoOffset))
 	}
 	switch to.Kind {
 	case Earliest:

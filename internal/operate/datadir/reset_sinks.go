@@ -15,10 +15,9 @@ import (
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/relname"
-	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/change/definition"
+	"github.com/tridentd/tridentd/internal/change/plandiff"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/plandiff"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/internal/runtime/reset"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -52,7 +51,7 @@ func ResetSinks(ctx context.Context, t *Target, o SinkResetOptions) (_ batch.Txi
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
 	if _, last := db.Ledger(); last == 0 {
-		return 0, usage.Errorf("%s has committed nothing: pass the pipeline's directory with %s, or to write all output "+
+		return 0, cmdline.UsageErrorf("%s has committed nothing: pass the pipeline's directory with %s, or to write all output "+
 			"again, %s", t.Dir, cmdline.Data, cmdline.Run.With(cmdline.Fresh).Run())
 	}
 	p, err := definition.PlanOn(ctx, db, t.Plan, hclog.NewNullLogger())
@@ -120,12 +119,12 @@ func sinkNamed(p *plan.Plan, name string) (*plan.Sink, error) {
 		known = append(known, s.Name)
 	}
 	if slices.ContainsFunc(p.ExternalStates, func(o *plan.ExternalState) bool { return o.Schema.Name == name }) {
-		return nil, usage.Errorf("%s is an external state: to fill it, %s", name, cmdline.Run.With(cmdline.Refill.Set(name)).Run())
+		return nil, cmdline.UsageErrorf("%s is an external state: to fill it, %s", name, cmdline.Run.With(cmdline.Refill.Set(name)).Run())
 	}
 	if known == nil {
-		return nil, usage.Errorf("pipeline %s has no sinks", p.Name)
+		return nil, cmdline.UsageErrorf("pipeline %s has no sinks", p.Name)
 	}
-	return nil, usage.Errorf("there is no sink %q: choose among %s", name, strings.Join(known, ", "))
+	return nil, cmdline.UsageErrorf("there is no sink %q: choose among %s", name, strings.Join(known, ", "))
 }
 
 // editedSinks names the sinks for which the store has other rows or another destination until it is migrated.

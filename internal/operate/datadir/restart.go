@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/runtime/decide"
-	"github.com/tridentd/tridentd/internal/runtime/migrate"
+	"github.com/tridentd/tridentd/internal/change/decide"
+	"github.com/tridentd/tridentd/internal/change/migrate"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 

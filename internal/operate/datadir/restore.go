@@ -16,7 +16,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/platform"
-	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/internal/runtime/dirswap"
 	"github.com/tridentd/tridentd/internal/runtime/inbox"
@@ -93,11 +92,11 @@ func (r *restore) checkDestination() (occupied bool, err error) {
 	store, occupied := pebblestate.Exists(r.Dir), len(entries) > 0
 	switch {
 	case store && !r.o.Replace:
-		return false, usage.Errorf("%s holds the pipeline's data: %s moves it aside", r.Dir, cmdline.Replace)
+		return false, cmdline.UsageErrorf("%s holds the pipeline's data: %s moves it aside", r.Dir, cmdline.Replace)
 	case occupied && !r.o.Replace:
-		return false, usage.Errorf("%s isn't empty, though it holds no store that can be opened: %s moves it aside", r.Dir, cmdline.Replace)
+		return false, cmdline.UsageErrorf("%s isn't empty, though it holds no store that can be opened: %s moves it aside", r.Dir, cmdline.Replace)
 	case r.o.To != nil && !store:
-		return false, usage.Errorf("%s needs the ledger entries after the savepoint, and %s holds none",
+		return false, cmdline.UsageErrorf("%s needs the ledger entries after the savepoint, and %s holds none",
 			cmdline.ToTxid.Set(*r.o.To), r.Dir)
 	case missing:
 		return false, nil
@@ -108,7 +107,7 @@ func (r *restore) checkDestination() (occupied bool, err error) {
 	}
 	mounted, err := platform.IsMountPoint(abs)
 	if mounted {
-		err = usage.Errorf("%s is a mount point, and can't be replaced by the restored directory: "+
+		err = cmdline.UsageErrorf("%s is a mount point, and can't be replaced by the restored directory: "+
 			"mount the file system at %s, or restore with another %s", r.Dir, filepath.Dir(abs), cmdline.Data)
 	}
 	return occupied, err
@@ -117,14 +116,14 @@ func (r *restore) checkDestination() (occupied bool, err error) {
 // build creates the restored store in dir and checks it.
 func (r *restore) build(ctx context.Context, dir string) (err error) {
 	if r.from, err = r.o.Place.Restore(ctx, r.o.Name, dir); err != nil {
-		return usage.IfConfiguration(err)
+		return cmdline.UsageIfConfiguration(err)
 	}
 	if err := r.checkIdentity(ctx); err != nil {
 		return err
 	}
 	if to := r.o.To; to != nil && (*to > 0 || r.from.Txid > 0) {
 		if err := r.rollForward(ctx, dir, *to); err != nil {
-			return usage.IfConfiguration(err)
+			return cmdline.UsageIfConfiguration(err)
 		}
 	}
 	var old txstate.Snapshot
@@ -157,14 +156,14 @@ func (r *restore) checkIdentity(ctx context.Context) error {
 	if err := errors.Join(err, db.Close()); err != nil || same {
 		return nil
 	}
-	return usage.Errorf("savepoint %s is of another store of the pipeline (%s) than the one in %s (%s): "+
+	return cmdline.UsageErrorf("savepoint %s is of another store of the pipeline (%s) than the one in %s (%s): "+
 		"%s restores it anyway", r.from.Name, r.from.Identity, r.Dir, id, cmdline.OtherStore)
 }
 
 // rollForward brings the restored store in dir up to txid to, by replaying the ledger of the old store.
 func (r *restore) rollForward(ctx context.Context, dir string, to batch.Txid) error {
 	if to < r.from.Txid {
-		return usage.Errorf("%s is before the savepoint's txid %d: choose an older savepoint", cmdline.ToTxid.Set(to), r.from.Txid)
+		return cmdline.UsageErrorf("%s is before the savepoint's txid %d: choose an older savepoint", cmdline.ToTxid.Set(to), r.from.Txid)
 	}
 	db, err := pebblestate.Open(ctx, pebblestate.Options{Dir: r.Dir, Pipeline: r.Plan.Name, ReadOnly: true, CacheBytes: offlineCache, Lock: r.swap.Held()})
 	if err != nil {
@@ -179,7 +178,7 @@ func (r *restore) rollForward(ctx context.Context, dir string, to batch.Txid) er
 	if err != nil {
 		return err
 	}
-	err = withSnapshot(db, func(old *pebblestate.Snapshot) error { return restored.CopyInput(ctx, old) })
+	err = withSnapshot(db, func(old *pebblestate.Snapshot) error { return pebblestate.CopyInput(ctx, restored, old) })
 	return errors.Join(err, restored.Close())
 }
 

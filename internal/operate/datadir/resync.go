@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/relname"
-	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/inbox"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -15,7 +15,7 @@ import (
 
 // This file has the operations on the sources that replicate a database's tables.
 
-var errNoReplication = usage.Errorf("the pipeline reads no table from PostgreSQL")
+var errNoReplication = cmdline.UsageErrorf("the pipeline reads no table from PostgreSQL")
 
 // ReplicatedSources returns the sources of the named tables, or of all tables that are replicated if none is named. A
 // table is named by its source or by its state.
@@ -32,7 +32,7 @@ func ReplicatedSources(p *plan.Plan, tables []string) (sources []string, _ error
 		name := relname.Canonical(table)
 		i := slices.IndexFunc(all, func(r *plan.Received) bool { return r.Table.Source == name || r.State == name })
 		if i < 0 {
-			return nil, usage.Errorf("the pipeline reads no table %s from PostgreSQL; it reads %s", table, strings.Join(sources, ", "))
+			return nil, cmdline.UsageErrorf("the pipeline reads no table %s from PostgreSQL; it reads %s", table, strings.Join(sources, ", "))
 		}
 		chosen = append(chosen, sources[i])
 	}

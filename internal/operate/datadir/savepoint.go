@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/names"
-	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/savepoint"
-	"github.com/tridentd/tridentd/server"
 )
 
 // Savepoints opens the directory or bucket at where. If where is empty, it opens the location that the pipeline
@@ -35,7 +35,7 @@ func CreateSavepoint(ctx context.Context, t *Target, place savepoint.Place, name
 		return savepoint.Info{}, err
 	}
 	info, err := place.Create(ctx, name, abs, time.Now(), t.checkpoint)
-	return info, usage.IfConfiguration(err)
+	return info, cmdline.UsageIfConfiguration(err)
 }
 
 // checkpoint copies the store to a new directory, through the running process if there is one.

@@ -5,8 +5,8 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/staleness"
 	"github.com/tridentd/tridentd/internal/runtime/query"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/pebblestate"
-	"github.com/tridentd/tridentd/server"
 )
 
 // SQL writes the result of an ad hoc query to w, as of a moment or, if that is nil, of the last committed txid. For the

@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/platform"
-	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/dirswap"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -21,7 +21,7 @@ const discardedSuffix = ".discarded-"
 // must be called inside Target.Restoring.
 func StartOver(ctx context.Context, t *Target) (err error) {
 	if t.Plan.Cluster != nil {
-		return usage.Errorf("--start-over is not for a cluster, whose workers all have rows: give the pipeline a new name instead")
+		return cmdline.UsageErrorf("--start-over is not for a cluster, whose workers all have rows: give the pipeline a new name instead")
 	}
 	if err := t.refuseRunning(ctx); err != nil {
 		return err

@@ -10,15 +10,14 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
-	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/savepoint"
-	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/txstate"
 )
 
 func errNoData(dir string) error {
-	return usage.Errorf("%s holds no data: the pipeline hasn't run with this %s (start it %s)",
+	return cmdline.UsageErrorf("%s holds no data: the pipeline hasn't run with this %s (start it %s)",
 		dir, cmdline.Data, cmdline.Run.By())
 }
 

@@ -6,7 +6,7 @@
 // returns what would change, and the Apply method of its result writes it. Operations that only read also work while
 // the pipeline runs, through its control socket.
 //
-// Errors that the caller must fix are marked with package usage. A replay that differs from the ledger returns a
+// Errors that the caller must fix are usage errors of package cmdline. A replay that differs from the ledger returns a
 // *replay.Different. If the pipeline has a journal, call an operation inside [Target.Reading] or [Target.Changing].
 package datadir
 
@@ -22,9 +22,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
-	"github.com/tridentd/tridentd/internal/base/usage"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
@@ -58,9 +56,9 @@ type Checkpointer interface {
 
 // NewTarget compiles p, whose data directory is in root.
 func NewTarget(p *engine.Pipeline, root string) (*Target, error) {
-	pl, err := released.Unwrap(p.Plan())
+	pl, err := p.Plan()
 	if err != nil {
-		return nil, usage.Wrap(err)
+		return nil, cmdline.UsageError(err)
 	}
 	return &Target{Pipeline: p, Plan: pl, Root: root, Dir: filepath.Join(root, p.Name())}, nil
 }
@@ -102,7 +100,7 @@ func (t *Target) Lock(ctx context.Context) (unlock func() error, err error) {
 func (t *Target) sources(id string) ([]*plan.Source, error) {
 	all := slices.DeleteFunc(slices.Clone(t.Plan.Sources), func(s *plan.Source) bool { return id != "" && s.ID != id })
 	if len(all) == 0 {
-		return nil, usage.Errorf("%s: the pipeline has no such source", cmdline.Source.Set(id))
+		return nil, cmdline.UsageErrorf("%s: the pipeline has no such source", cmdline.Source.Set(id))
 	}
 	return all, nil
 }
@@ -117,7 +115,7 @@ func FindDir(data string) (string, error) {
 	}
 	entries, err := os.ReadDir(data)
 	if err != nil {
-		return "", usage.Errorf("--data: %w", err)
+		return "", cmdline.UsageErrorf("--data: %w", err)
 	}
 	var found []string
 	for _, e := range entries {
@@ -130,7 +128,7 @@ func FindDir(data string) (string, error) {
 	case 1:
 		return found[0], nil
 	case 0:
-		return "", usage.Errorf("--data %s: no pipeline's data is in it", data)
+		return "", cmdline.UsageErrorf("--data %s: no pipeline's data is in it", data)
 	}
-	return "", usage.Errorf("--data %s: several pipelines' data are in it; name one of %v", data, found)
+	return "", cmdline.UsageErrorf("--data %s: several pipelines' data are in it; name one of %v", data, found)
 }

@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/usage"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/pebblestate"
-	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -102,7 +102,7 @@ func Diff(ctx context.Context, t *Target, o DiffOptions, w server.RowWriter) err
 func (h *history) diff(ctx context.Context, o DiffOptions, w server.RowWriter) error {
 	to := *cmp.Or(o.To, &h.last)
 	if to < o.From {
-		return usage.Errorf("txid %d is after txid %d", o.From, to)
+		return cmdline.UsageErrorf("txid %d is after txid %d", o.From, to)
 	}
 	err := h.withKept(ctx, o.State, o.From, to, func(was, now *pebblestate.Snapshot) error {
 		return h.writeChanges(ctx, was, now, o.State, w)
@@ -157,10 +157,10 @@ func (h *history) writeChanges(ctx context.Context, was, now *pebblestate.Snapsh
 	before, after, err := replay.Schemas(was, now, name)
 	if err != nil {
 		_, unknown := later.StoredTable(now, name) // which knows the pipeline's file
-		return usage.IfConfiguration(cmp.Or(unknown, err))
+		return cmdline.UsageIfConfiguration(cmp.Or(unknown, err))
 	}
 	if err := warnIfRemoved(later, now, name, w); err != nil {
-		return usage.IfConfiguration(err)
+		return cmdline.UsageIfConfiguration(err)
 	}
 	n := len(after.Key)
 	values := [][]state.Column{query.Columns(before)[n:], query.Columns(after)[n:]}

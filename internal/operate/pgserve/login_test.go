@@ -24,7 +24,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/pgport"
-	api "github.com/tridentd/tridentd/server"
+	api "github.com/tridentd/tridentd/internal/server"
 )
 
 const (

@@ -20,7 +20,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tridentd/tridentd/internal/base/pgerror"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/spec"
 )
@@ -182,7 +181,7 @@ func TestSessionsOutliveTheStore(t *testing.T) {
 // reload replaces the pipeline's file.
 func (w *world) reload(text string) {
 	file := must(spec.Parse("shop.sql", []byte(text), spec.Options{Dir: filepath.Dir(w.orders.Name())}))
-	must(run.Reload(w.Context(), w.h.Supervisor(), must(released.Unwrap(file.Plan())), func(string) {}))
+	must(run.Of(w.h).Reload(w.Context(), must(file.Plan()), func(string) {}))
 }
 
 func TestSessionsFollowAReload(t *testing.T) {

@@ -135,7 +135,7 @@ func (in *Input) drive(ctx context.Context, x *exec.Executor, c Circumstances) e
 	var batches []txstate.Entry
 	for _, e := range in.Batches[snap.Txid:cmp.Or(c.last, len(in.Batches))] {
 		b := txstate.Entry{Txid: e.Txid, Attempt: batch.Attempt{Epoch: x.Epoch(), N: 1}, Time: e.Time, Seed: e.Seed, Idle: e.Idle, Joined: e.Joined}
-		b.Semantics, b.Drain = e.Semantics, e.Drain
+		b.Drain = e.Drain
 		b.Active = e.Active
 		b.Advanced = e.Advanced
 		b.HeldClocks = e.HeldClocks

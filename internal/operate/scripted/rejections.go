@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -127,8 +127,8 @@ func (r *Rejections) Summary(setClock string) string {
 		return ""
 	}
 	head := fmt.Sprintf("%s rejected (%d bad, %d late, %d future), of %s read",
-		humanize.Count(total, "row was", "rows were"), r.bad, r.late, r.future,
-		humanize.Count(r.read, "record", "records"))
+		phrase.Count(total, "row was", "rows were"), r.bad, r.late, r.future,
+		phrase.Count(r.read, "record", "records"))
 	lines := append([]string{head}, r.first...)
 	if r.future > 0 && r.unchecked == nil {
 		lines = append(lines, "to accept the future rows, "+setClock)
@@ -143,7 +143,7 @@ func (r *Rejections) CheckClock(setClock string) error {
 	}
 	return fmt.Errorf("the test checks nothing for %s: every record was rejected, "+
 		"because event times are in the future of the batch timestamp %s; %s",
-		humanize.And(r.unchecked), rfc(r.clock), setClock)
+		phrase.And(r.unchecked), rfc(r.clock), setClock)
 }
 
 // Reporter is the part of testing.TB that Report uses.

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tridentd/tridentd/internal/base/humanize"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
@@ -49,12 +48,12 @@ func listOf(noun string, names []string) string {
 	case len(names) > maxNamed:
 		names = append(names[:maxNamed-1:maxNamed-1], fmt.Sprintf("%d others", len(names)-maxNamed+1))
 	}
-	return noun + "s " + humanize.And(names)
+	return noun + "s " + phrase.And(names)
 }
 
 // items returns text such as "3 open windows wait".
 func (w *Wait) items() string {
-	counted := humanize.Count(w.Count, w.Item+" waits", w.Item+"s wait")
+	counted := phrase.Count(w.Count, w.Item+" waits", w.Item+"s wait")
 	switch {
 	case !w.Partial:
 		return counted

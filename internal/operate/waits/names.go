@@ -4,8 +4,8 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/tridentd/tridentd/internal/change/definition"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
 )
 
 // namer finds what the user has declared downstream of an operator.

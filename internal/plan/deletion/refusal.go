@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/humanize"
 	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -42,7 +41,7 @@ func unknown(p *plan.Plan, name string) error {
 	if near, ok := names.Nearest(name, all); ok {
 		remedy = "did you mean " + near + "?"
 	} else if len(all) > 0 {
-		remedy = "keys can be deleted from " + humanize.And(all)
+		remedy = "keys can be deleted from " + phrase.And(all)
 	}
 	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "", phrase.Errorf("the pipeline has no state or view %q", name), remedy)
 }

@@ -21,8 +21,6 @@ type Step struct {
 	// Carries says that its input rows must contain their order keys, from which it derives those of its results. If
 	// Emits is Sequenced, Delayed or Framed, they contain only the result of AppendOrigin.
 	Carries bool
-	// CarriesWithoutOver is what Carries would be if no Framed step passed origins on: see plan.Legacy.OverDropsOrigins.
-	CarriesWithoutOver bool
 	// Causes lists why the order of its input can still depend on batch boundaries.
 	Causes []string
 
@@ -118,7 +116,6 @@ func Analyze(steps []*Step) {
 		s.out = s.output()
 		s.Sorts = s.isDisordered()
 		s.Carries = s.Emits == Sequenced
-		s.CarriesWithoutOver = s.Carries
 		s.Causes = s.causes()
 		s.ranked = false
 	}
@@ -131,9 +128,6 @@ func Analyze(steps []*Step) {
 			from.ranked = from.ranked || ranksInput
 			derivesKeys := from.Emits.inherits() || from.Emits.Stores()
 			from.Carries = derivesKeys || from.Emits == Framed && from.ranked
-			if s.Sorts || s.CarriesWithoutOver {
-				from.CarriesWithoutOver = derivesKeys
-			}
 		}
 	}
 }

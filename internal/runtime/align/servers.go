@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/logging"
 	"github.com/tridentd/tridentd/internal/base/phrase"
-	"github.com/tridentd/tridentd/internal/base/statuslog"
 	"github.com/tridentd/tridentd/internal/format/debezium"
 	"github.com/tridentd/tridentd/internal/op/cdc"
 )
@@ -100,7 +100,7 @@ func (g *Group) noteTopic(of stream, topic string) {
 		return
 	}
 	s.warned = true
-	statuslog.Warn(g.cfg.Logger, statuslog.Warning{
+	logging.Warn(g.cfg.Logger, logging.Warning{
 		Subject: "source " + g.cfg.Commits + ", transaction IDs",
 		Text: "no source.name tells the transactions of " + first + " and " + topic + " apart; if those are shards, " +
 			"transactions with equal IDs can be applied in part",

@@ -5,7 +5,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/internal/base/statuslog"
+	"github.com/tridentd/tridentd/internal/base/logging"
 	"github.com/tridentd/tridentd/internal/format/debezium"
 	"github.com/tridentd/tridentd/internal/op/cdc"
 )
@@ -24,7 +24,7 @@ func TestShardsWithoutNamesGetAWarning(t *testing.T) {
 	} {
 		w := newWorld(t, debezium.Transactions{OneServer: c.oneServer}, c.parts...)
 		warnings := 0
-		w.config.Logger = statuslog.Attach(w.config.Logger, func(statuslog.Warning) { warnings++ })
+		w.config.Logger = logging.Attach(w.config.Logger, func(logging.Warning) { warnings++ })
 		w.restart()
 		for _, e := range transaction(1, c.parts[:2]...) {
 			w.logs[e.to] = append(w.logs[e.to], e)

@@ -17,7 +17,7 @@ import (
 	"github.com/tridentd/tridentd/coordinator"
 	"github.com/tridentd/tridentd/internal/base/pool"
 	"github.com/tridentd/tridentd/internal/base/spill"
-	"github.com/tridentd/tridentd/internal/base/transient"
+	"github.com/tridentd/tridentd/internal/base/usercode"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -188,7 +188,7 @@ func (c *Client) askOnce(ctx context.Context, txid batch.Txid, keys [][]byte) ([
 	case limited.Err() != nil || took >= c.call.Timeout: // even without an error, the answers may be incomplete
 		err = batch.NewError(batch.Transient, batch.CodeTimeout, op, fmt.Errorf("no answer within %s", c.call.Timeout),
 			"check the service, raise engine.RequestTimeout, or lower engine.RequestSize")
-	case transient.Is(err):
+	case usercode.IsTransient(err):
 		err = batch.NewError(batch.Transient, batch.CodeUnavailable, op, err, "")
 	case err != nil:
 		err = batch.NewError(batch.Permanent, batch.CodeUserError, op, err, "fix the cause and start again; "+

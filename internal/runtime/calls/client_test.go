@@ -15,13 +15,13 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/spill"
-	"github.com/tridentd/tridentd/internal/base/transient"
+	"github.com/tridentd/tridentd/internal/base/usercode"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // These tests run on a fake clock. Package test/calling tests whole pipelines.
 
-var errBusy = transient.Mark(errors.New("busy"))
+var errBusy = usercode.MarkTransient(errors.New("busy"))
 
 // echo returns a client with 4 requests of 10 keys, whose answers are the keys. serve gets each request's first key.
 func echo(retry plan.Retry, serve func(ctx context.Context, first string) error) Clients {

@@ -64,7 +64,7 @@ func loadSheet(db *pebblestate.DB, txid batch.Txid, recorded txstate.CallDigest,
 	s := &Sheet{summary: recorded, segments: space.NewBlocks()}
 	digest := xxhash.New()
 	for s.segments.Size() < recorded.Bytes {
-		segment, ok, err := snap.BatchInputSegment(txid, s.log(), uint64(s.segments.Len()))
+		segment, ok, err := pebblestate.ReadBatchInputSegment(snap, txid, s.log(), uint64(s.segments.Len()))
 		if err != nil {
 			return nil, err
 		}

@@ -34,7 +34,7 @@ func (p *Program) newAgenda(j *Job, before *Carry) agenda {
 			a.add(i)
 		}
 	}
-	if j.createsTotals(before) {
+	if !before.hasTotals {
 		for i := range p.totals { // order: a set
 			a.add(i)
 		}

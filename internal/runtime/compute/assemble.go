@@ -37,19 +37,15 @@ type Result struct {
 	Carry   Carry
 	// Schemas are those of the states that the batch writes although SchemasOf does not list them.
 	Schemas []state.Schema
-	// Reworded is set if a digest was taken from the batch's record because it covers text that has since changed.
-	Reworded bool
-	// Corrected is set if a correction has changed the result of a recorded batch. Its sinks keep the recorded chains.
-	Corrected bool
-	// Corrections names the corrections that have changed this batch or one that was recorded before it.
-	Corrections []string
+
+	adoptedChains []string // the sinks whose recorded chain has replaced another one; see adoptSinkChain
 }
 
 // assemble combines the output of all stages with the previous batch's carry. It reads only what has spilled.
 func (p *Program) assemble(j *Job, before Carry, after *watermark.Times, out *stateOutput) (*Result, error) {
 	res := &Result{Job: j, Tasks: out.tasks, Spans: out.spans, Writes: out.Writes, Carry: before}
 	res.Carry.Times, res.Carry.Wakes = after, out.wakes.Finished()
-	res.Carry.hasTotals = !j.Legacy().OmitsEmptyTotal
+	res.Carry.hasTotals = true
 	for _, t := range res.Tasks {
 		res.Counts.Read += t.Input.Records
 		res.Counts.Filtered += t.Filtered
@@ -112,13 +108,14 @@ func (r *Result) SourceTasks() []Task { return r.Tasks[:len(r.Job.Ranges)] }
 func (p *Program) EntryOf(res *Result) *txstate.Entry {
 	j, times := res.Job, res.Carry.Times
 	entry := &txstate.Entry{
-		Txid: j.Txid, Attempt: j.Attempt, Attempts: j.Attempt.N, Time: j.Time, Seed: j.Seed, Semantics: j.Semantics,
+		Txid: j.Txid, Attempt: j.Attempt, Attempts: j.Attempt.N, Time: j.Time, Seed: j.Seed, Semantics: txstate.CurrentSemantics,
 		Idle: j.Idle, Active: j.Active, Joined: j.Joined, Drain: j.Drain, Deleted: j.Deleted, Counts: res.Counts, States: p.stateDigests(res),
 		Watermarks: times.Watermarks(p.plan), Refusals: j.Refusals(), HeldSinks: j.HeldSinks,
 		Suspensions: j.Suspended.Causes(), Calls: j.Answers.Digests(), Skipped: j.Skipped, Uncombined: j.Uncombined, Advanced: j.Advanced, HeldClocks: j.HeldClocks,
 	}
 	if j.Record != nil {
 		entry.ResetSinks = j.Record.ResetSinks
+		entry.Corrected = j.Record.Corrected
 	}
 	for i, r := range j.Ranges {
 		entry.Ranges = append(entry.Ranges, txstate.RangeEntry{

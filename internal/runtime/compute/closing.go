@@ -8,8 +8,8 @@ import (
 	"math/bits"
 	"slices"
 
-	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/effort"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/keysort"
@@ -228,7 +228,7 @@ func (w *shardWorker) resolveOperands(rows, operands []state.Write) (_ []state.W
 			w.tmp, err = w.exchange.Merger()(w.tmp[:0], rows[0].Value, op.Value)
 			op.Value = w.mem.copy(w.tmp)
 		default:
-			op.Value, err = agg.Folded(op.Value)
+			op.Value, err = aggcell.Folded(op.Value)
 		}
 		if err != nil {
 			return nil, w.fail("merge", op.Key, err)
@@ -249,18 +249,6 @@ func (w *shardWorker) sendClosed(all pieces) error {
 		}
 	}
 	return nil
-}
-
-// takeClosed removes the closed rows from a shard's output and returns them.
-func (w *shardWorker) takeClosed(out *shardOutput) (rows pieces) {
-	if out.spilled == nil {
-		rows, out.closed = onePiece(out.closed), nil
-		return rows
-	}
-	w.spill(out)
-	run := out.spilled.closed.Flush()
-	out.spilled.closed = w.job.Space.NewWriter()
-	return spill.Pieces([]*spill.Run{run}, 0)
 }
 
 // minClosedRows is the least number of rows that is worth a task of its own.

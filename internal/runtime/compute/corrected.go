@@ -1,66 +1,38 @@
 package compute
 
-import (
-	"slices"
+import "slices"
 
-	"github.com/tridentd/tridentd/internal/plan"
-)
-
-// A correction can change the result of a batch that an older release recorded and did not commit. Some sinks may hold
-// the old output already. The batch therefore keeps its recorded sink chains: a sink that holds it is skipped, and the
-// others receive the new rows under the same chain.
+// A batch that an earlier release has recorded and not committed is finished under today's rules, which can change its
+// result. Some sinks may hold the old output already. The batch therefore keeps its recorded sink chains: a sink that
+// holds it is skipped, and the others receive the new rows under the same chain. Its ledger entry has Corrected, so that
+// a replay keeps those chains too.
 
 // Copy returns a record with the same content.
 func (r *Record) Copy() *Record {
-	return &Record{
-		Entry: r.Clone(), Foreign: r.Foreign, Corrections: r.Corrections, PredatesOperators: r.PredatesOperators, DeliveredTo: r.DeliveredTo,
-	}
+	return &Record{Entry: r.Clone(), Foreign: r.Foreign, Earlier: r.Earlier, Incomparable: r.Incomparable, DeliveredTo: r.DeliveredTo}
 }
 
-// Inherit notes in the record that corrections have changed an earlier batch, and with it the input of this one.
-func (r *Record) Inherit(corrections []string) { r.Corrected = union(r.Corrected, corrections) }
+// IsCorrected reports whether the batch keeps the sink chains that an earlier release has recorded.
+func (j *Job) IsCorrected() bool { return j.Record != nil && len(j.Record.Corrected) > 0 }
 
-func union(a, b []string) []string {
-	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
-}
-
-// possibleCorrections names the corrections that could explain a difference from the batch's record.
-func (r *Result) possibleCorrections() []string {
-	was := r.Job.Record
-	if was == nil {
-		return nil
-	}
-	own := was.Corrections
-	if r.Counts.Rejected >= was.Counts.Rejected {
-		own = slices.DeleteFunc(slices.Clone(own), func(name string) bool { return name == plan.ReadableInput })
-	}
-	return union(was.Corrected, own)
-}
-
-// AcceptAsCorrected marks a result that differs from the batch's record as corrected. It reports false, and changes
-// nothing, if no correction can explain the difference.
-func (r *Result) AcceptAsCorrected() bool {
-	names := r.possibleCorrections()
-	if len(names) > 0 {
-		r.Corrected, r.Corrections = true, names
-	}
-	return len(names) > 0
-}
-
-// isCorrectedAndDeliveredTo reports whether the store must note the batch for a sink even if it now has no rows for it.
-func (r *Result) isCorrectedAndDeliveredTo(sink string) bool {
-	return len(r.possibleCorrections()) > 0 && slices.Contains(r.Job.Record.DeliveredTo, sink)
+// notesEmptyOutput reports whether a corrected batch counts for a sink although it has no rows for it. That is so if the
+// sink already has the batch. A replay finds such a sink in the ledger entry, with no records.
+func (j *Job) notesEmptyOutput(sink string) bool {
+	recorded, ok := j.recordedSink(sink)
+	return ok && j.IsCorrected() && (recorded.Records == 0 || slices.Contains(j.Record.DeliveredTo, sink))
 }
 
 // adoptSinkChain returns the chain to use for the batch's output to a sink.
 func (r *Result) adoptSinkChain(sink string, computed uint64) uint64 {
-	if r.Job.Record == nil {
+	recorded, ok := r.Job.recordedSink(sink)
+	if !ok || !r.Job.IsCorrected() || recorded.Chain == computed {
 		return computed
 	}
-	for _, recorded := range r.Job.Record.Sinks {
-		if recorded.Sink == sink && recorded.Chain != computed && r.AcceptAsCorrected() {
-			return recorded.Chain
-		}
-	}
-	return computed
+	r.adoptedChains = append(r.adoptedChains, sink)
+	return recorded.Chain
+}
+
+// HasOtherDigest reports whether the digests show that a corrected batch has other output for a sink than was recorded.
+func (r *Result) HasOtherDigest(sink string) bool {
+	return slices.Contains(r.adoptedChains, sink) && !r.Job.Record.Incomparable
 }

@@ -18,7 +18,7 @@ func newCustomFold(w *shardWorker) *customFold {
 	f := &customFold{applier: w.exchange.Custom.NewApplier()}
 	f.context = plan.KeyContext{
 		Batch: w.job.Batch, OnBad: w.stages.OnBad, StepPolicies: w.stages.plan.StepPolicies, Meter: &w.meter,
-		Legacy: w.legacy, Skipped: w.job.Skipped,
+		Skipped: w.job.Skipped,
 		Reject: func(r plan.Rejected) {
 			// Without a next stage, a shard gets its task only when it rejects a value.
 			f.err = cmp.Or(f.err, w.beginTask(f.context.Shard))

@@ -122,12 +122,9 @@ func StoredCutoffs(ctx context.Context, db Store) (plan.Cutoffs, error) {
 
 // cutoffsIn returns the cutoffs that apply to a batch. before holds what the previous batch left. Its cutoffs say only
 // how far that batch may have trimmed, so an edit can still make a state delayed.
-func (p *Program) cutoffsIn(legacy plan.Legacy, before *watermark.Times) plan.Cutoffs {
+func (p *Program) cutoffsIn(before *watermark.Times) plan.Cutoffs {
 	if len(p.Trimmed) == 0 {
 		return before.Cutoffs
-	}
-	if legacy.TablesIgnoreReaders {
-		return p.withoutTrimmed(before.Cutoffs)
 	}
 	cutoffs := maps.Clone(before.Cutoffs)
 	for _, st := range p.Trimmed {
@@ -149,7 +146,7 @@ func (p *Program) withoutTrimmed(all plan.Cutoffs) plan.Cutoffs {
 }
 
 // cutoffsOf returns the cutoff of a state during a batch, and the one that the batch leaves.
-func (p *Program) cutoffsOf(st *plan.State, legacy plan.Legacy, before *watermark.Times) (during, after int64) {
+func (p *Program) cutoffsOf(st *plan.State, before *watermark.Times) (during, after int64) {
 	if st.Withholds {
 		if cutoff, isCut := before.Cutoffs[st.Schema.Name]; isCut {
 			return cutoff, cutoff
@@ -158,25 +155,20 @@ func (p *Program) cutoffsOf(st *plan.State, legacy plan.Legacy, before *watermar
 	if st.AsOf == nil {
 		return txstate.NoTime, txstate.NoTime
 	}
-	cutoffs := p.cutoffsIn(legacy, before)
+	cutoffs := p.cutoffsIn(before)
 	during = cutoffs.Of(st.Schema.Name, st.AsOf, before.Marks)
-	if legacy.TablesIgnoreReaders {
-		return during, during
-	}
 	return during, cutoffs.Next(st.Schema.Name, st.AsOf, before.Marks)
 }
 
 // withCutoffs returns the times that a batch leaves, completed with its cutoffs.
-func (p *Program) withCutoffs(j *Job, before, after *watermark.Times) *watermark.Times {
+func (p *Program) withCutoffs(before, after *watermark.Times) *watermark.Times {
 	if len(p.Trimmed) == 0 {
 		return after
 	}
 	complete := *after
 	complete.Cutoffs = p.withoutTrimmed(before.Cutoffs)
-	if !j.Legacy().TablesIgnoreReaders {
-		for _, st := range p.Trimmed {
-			complete.Cutoffs[st.Schema.Name] = before.Cutoffs.Next(st.Schema.Name, st.AsOf, before.Marks)
-		}
+	for _, st := range p.Trimmed {
+		complete.Cutoffs[st.Schema.Name] = before.Cutoffs.Next(st.Schema.Name, st.AsOf, before.Marks)
 	}
 	return &complete
 }
@@ -197,6 +189,6 @@ func (p *Program) assembleCutoffs(res *Result, before *watermark.Times) {
 		rows.put(p.Shards, key, row)
 	}
 	if rows != nil {
-		res.add(rows.writeSet(cutoffsState, false))
+		res.add(writeSetOf(cutoffsState, rows.lastWrites()))
 	}
 }

@@ -177,9 +177,6 @@ func (p *Program) encodeLetters(res *Result, partBytes int, yield func(sink.Part
 // lettersChain extends the chain of the dead-letter sink by the batch's letters. It covers their kind, location and
 // content, but not their step label and cause.
 func (p *Program) lettersChain(res *Result, before uint64, out *sink.Output) uint64 {
-	if res.Job.Legacy().DigestsCauses {
-		return res.adoptLettersChain(plan.DeadLettersSink, OutputDigest(before, out))
-	}
 	d := digest(seedOutput).word(before).word(uint64(out.Txid)).word(uint64(out.Count))
 	for l := range p.letters(res) {
 		d = d.text(l.Kind).text(l.Partition.Source).text(l.Partition.Topic).word(uint64(l.Partition.Number)).

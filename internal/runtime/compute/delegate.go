@@ -2,7 +2,7 @@ package compute
 
 import (
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/ahead"
+	"github.com/tridentd/tridentd/internal/base/pool"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -13,7 +13,7 @@ import (
 type delegatingTask interface {
 	// Delegate returns a job whose Finish has the effect of Process for the chunk, or nil if Process must take it.
 	// Earlier jobs need not have finished. The job does not refer to the chunk.
-	Delegate(c *batch.Chunk) ahead.Job
+	Delegate(c *batch.Chunk) pool.Job
 }
 
 const (
@@ -43,7 +43,7 @@ func (s *Stages) jobsFor(j *Job, r batch.Range) int {
 }
 
 // processOrDelegate passes the next chunk to a task, whose unfinished jobs are in the queue.
-func processOrDelegate(task plan.Task, c *batch.Chunk, delegated *ahead.Queue) error {
+func processOrDelegate(task plan.Task, c *batch.Chunk, delegated *pool.Queue) error {
 	if delegated.Limit > 0 {
 		if job := task.(delegatingTask).Delegate(c); job != nil {
 			return delegated.Add(job)

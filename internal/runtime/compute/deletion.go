@@ -43,7 +43,7 @@ func (s *Stages) addDeleted(ctx context.Context, in *shardInput, prior Past) err
 	deltas.Reset(s.Shards)
 	deltas.Bind(in.job.Space, false)
 	add := func(key []byte) error { return deltas.Add(key, nil) }
-	if in.exchange.SortsRows(new(in.job.Legacy())) {
+	if in.exchange.Ordered {
 		add = func(key []byte) error { return deltas.AddOrdered(key, nil, nil) }
 	}
 	for _, key := range in.deleted {

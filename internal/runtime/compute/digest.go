@@ -48,29 +48,10 @@ func (d digest) sum() uint64 {
 	return h ^ h>>32
 }
 
-// setDigest builds the digest of a write set from those of its parts. A summed one does not depend on their order, so
-// the digests of the slots of a cluster add up to that of a single process.
-type setDigest struct {
-	summed bool
-	total  uint64
-	folded digest
-	begun  bool
-}
-
-// addShard adds the digest of the n changes of one shard. Unless the digest is summed, shards come in order.
-func (d *setDigest) addShard(shard int, n int64, changes digest) {
-	if d.summed || !d.begun {
-		d.folded, d.begun = seedChange, true
-	}
-	d.folded = d.folded.word(uint64(shard)).word(uint64(n)).word(changes.sum())
-	d.total += d.folded.sum()
-}
-
-func (d *setDigest) sum() uint64 {
-	if d.summed {
-		return d.total
-	}
-	return d.folded.sum()
+// shardDigest returns the digest of the n changes of one shard. A write set adds them up, so the digests of the slots of a
+// cluster add up to that of a single process.
+func shardDigest(shard int, n int64, changes digest) uint64 {
+	return digest(seedChange).word(uint64(shard)).word(uint64(n)).word(changes.sum()).sum()
 }
 
 // null stands for a nil key or value, which is not the empty one.
@@ -95,8 +76,8 @@ func (d digest) record(r *sink.Record) digest {
 	return d.text(r.Topic).word(uint64(r.Timestamp)).nullable(r.Key).nullable(r.Value).headers(r.Headers)
 }
 
-// summedOutputDigest extends a sink's chain by a batch's output, from semantics version 3 on. It adds up a digest for each
-// task, which covers the task's number and its records in order, so tasks can be digested separately. sum is that of the
+// summedOutputDigest extends a sink's chain by a batch's output. It adds up a digest for each task,
+// which covers the task's number and its records in order, so tasks can be digested separately. sum is that of the
 // tasks whose records are not in out.
 func summedOutputDigest(before uint64, out *sink.Output, sum uint64) uint64 {
 	var task batch.Partition
@@ -127,9 +108,9 @@ func (t *Task) DigestFor(i int) (uint64, error) {
 	return d.sum(), err
 }
 
-// OutputDigest extends a sink's chain as versions 1 and 2 do. It covers all records in order, but not their tasks.
-func OutputDigest(before uint64, out *sink.Output) uint64 {
-	d := digest(seedOutput).word(before).word(uint64(out.Txid)).word(uint64(out.Count))
+// OutputDigest covers all records of an output in order, but not their tasks.
+func OutputDigest(out *sink.Output) uint64 {
+	d := digest(seedOutput).word(uint64(out.Count))
 	for _, r := range out.All() {
 		d = d.record(r)
 	}

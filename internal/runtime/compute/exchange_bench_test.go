@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/exchange"
@@ -23,7 +23,7 @@ const benchKeys, benchTasks = 20_000, 4
 
 // benchExchange returns a function that runs one exchange of a new batch.
 func benchExchange(b *testing.B, st *plan.State, next func() plan.StageTask, db *pebblestate.DB, procs int) func([]Task, windowSet) *stateOutput {
-	e := &plan.Exchange{Name: "totals", Kind: &plan.Fold{Merge: agg.Merge, State: st}, Next: next}
+	e := &plan.Exchange{Name: "totals", Kind: &plan.Fold{Merge: aggcell.Merge, State: st}, Next: next}
 	p := NewProgram(&plan.Plan{Name: "bench", Computation: plan.Computation{Exchanges: []*plan.Exchange{e}}}, plan.DefaultShards)
 	s := NewStages(Config{Program: p, Procs: procs, Now: time.Now}, nil).On(db)
 	j := &Job{Batch: &batch.Batch{Txid: 2, Time: time.Unix(3600, 0)}}
@@ -52,7 +52,7 @@ func BenchmarkExchange(b *testing.B) {
 		d := new(plan.Deltas)
 		d.Reset(plan.DefaultShards)
 		for i := range benchKeys {
-			if err := d.Add(userKey(nil, (i*7919+t)%(benchKeys+benchTasks)), agg.AppendSumInt(agg.AppendCount(nil, 1), 0, uint64(i), 1)); err != nil {
+			if err := d.Add(userKey(nil, (i*7919+t)%(benchKeys+benchTasks)), aggcell.AppendSumInt(aggcell.AppendCount(nil, 1), 0, uint64(i), 1)); err != nil {
 				b.Fatal(err)
 			}
 		}
@@ -97,7 +97,7 @@ func BenchmarkWindowClose(b *testing.B) {
 		for i := range benchKeys {
 			key := userKey(start, i)
 			shard := state.ShardOf(key, plan.DefaultShards)
-			set.Shards[shard] = append(set.Shards[shard], state.Write{Op: state.Set, Key: key, Value: agg.AppendCount(nil, int64(i))})
+			set.Shards[shard] = append(set.Shards[shard], state.Write{Op: state.Set, Key: key, Value: aggcell.AppendCount(nil, int64(i))})
 			set.Writes++
 		}
 	}

@@ -1,8 +1,8 @@
 package compute
 
 import (
-	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -23,11 +23,11 @@ type ImportedRow struct{ Key, Value []byte }
 // ImportTable is the static table that keeps what was imported into a state. No table of a pipeline has a space in its name.
 func ImportTable(stateName string) string { return "state " + stateName }
 
-// ReorderImport reorders the aggregates of the rows in an import's table, as agg.Reorder does.
+// ReorderImport reorders the aggregates of the rows in an import's table, as aggcell.Reorder does.
 func ReorderImport(t *pebblestate.StaticTable, order []int) (err error) {
 	for _, part := range t.Parts {
 		for i := range part.Records {
-			if part.Records[i].Value, err = agg.Reorder(nil, part.Records[i].Value, order); err != nil {
+			if part.Records[i].Value, err = aggcell.Reorder(nil, part.Records[i].Value, order); err != nil {
 				return err
 			}
 		}

@@ -15,7 +15,6 @@ import (
 // Job is a planned batch: everything that its result depends on, other than its records and the batches before it.
 type Job struct {
 	*batch.Batch
-	Semantics  txstate.Semantics
 	Record     *Record            // nil unless the batch reruns a recorded one
 	HeldSinks  []string           // as in txstate.Entry
 	Skipped    []txstate.Location // likewise
@@ -41,10 +40,10 @@ type Record struct {
 	// Foreign is set if another build or plan text recorded the batch. It is the error to report if the batch now
 	// produces a different result.
 	Foreign error
-	// Corrections names the corrections that the batch predates. If there are any, it may have a different result.
-	Corrections []string
-	// PredatesOperators is set if an operator that computed the batch has been replaced since. See Job.Adopts.
-	PredatesOperators bool
+	// Earlier is set if an earlier release has recorded the batch, until this one has accepted its result.
+	Earlier bool
+	// Incomparable is set if the digests of states and sinks follow other formulas than today's. See Job.Adopts.
+	Incomparable bool
 	// DeliveredTo names the sinks that had received the batch when this run began.
 	DeliveredTo []string
 

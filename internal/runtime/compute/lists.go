@@ -6,13 +6,13 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
 
 // A state that Appends is read and rewritten while a row is short. A long row gets merge operands that keep their
-// deltas apart (agg.AppendSequence). Both ways give the same value and the same digest, so the choice may depend on a
+// deltas apart (aggcell.AppendSequence). Both ways give the same value and the same digest, so the choice may depend on a
 // cache (TestLongListsChangeNoResult in package engine).
 
 // longRow is the size of a long row, in bytes.
@@ -23,7 +23,7 @@ func (w *shardWorker) readUnlessLong(
 	ctx context.Context, st *plan.State, rows *view, shard int, key, delta []byte,
 ) (row []byte, long bool, _ error) {
 	var hash uint64
-	appends := !w.legacy.OneRowPerKey && !w.stages.wholeRows(st)
+	appends := !w.stages.wholeRows(st)
 	if appends {
 		hash = xxhash.Sum64String(st.Schema.Name) ^ xxhash.Sum64(key)
 		if w.stages.long.Has(hash) || rows.endsInOperand(shard, key) {
@@ -70,7 +70,7 @@ func (w *shardWorker) readList(ctx context.Context, st *plan.State, key []byte) 
 		case write.Op != state.Merge:
 			row = write.Value
 		case row == nil:
-			row, err = agg.Folded(write.Value)
+			row, err = aggcell.Folded(write.Value)
 		default:
 			row, _, err = st.Update(nil, row, write.Value)
 		}
@@ -84,7 +84,7 @@ func (w *shardWorker) readList(ctx context.Context, st *plan.State, key []byte) 
 // extend implements plan.ListOutput.Extend.
 func (w *shardWorker) extend(ctx context.Context, key []byte, deltas [][]byte, out *shardOutput) ([]byte, error) {
 	st := w.exchange.OutputState()
-	w.tmp = agg.AppendSequence(w.tmp[:0], deltas...)
+	w.tmp = aggcell.AppendSequence(w.tmp[:0], deltas...)
 	key, sequence := w.mem.copy(key), w.mem.copy(w.tmp)
 	row, long, err := w.readUnlessLong(ctx, st, w.old.output, state.ShardOf(key, w.stages.Shards), key, sequence)
 	if err != nil {
@@ -100,7 +100,7 @@ func (w *shardWorker) extend(ctx context.Context, key []byte, deltas [][]byte, o
 			return nil, w.growth.Check(size, w.nameKey(key))
 		}
 		if w.tmp, _, err = st.Update(w.tmp[:0], row, sequence); err == nil && row == nil {
-			w.tmp, err = agg.Folded(w.tmp)
+			w.tmp, err = aggcell.Folded(w.tmp)
 		}
 		if err != nil {
 			return nil, err

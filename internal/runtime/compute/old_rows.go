@@ -1,6 +1,6 @@
 package compute
 
-import "github.com/tridentd/tridentd/internal/base/stageport"
+import "github.com/tridentd/tridentd/pebblestate"
 
 // minBulkKeys is the minimum number of keys in a shard for which the store may read the rows in one pass.
 const minBulkKeys = 64
@@ -9,7 +9,7 @@ const minBulkKeys = 64
 type oldRows struct {
 	state, output *view // like those of shardInput
 	keys          int   // the argument of open
-	readers       []stageport.ShardReader
+	readers       []pebblestate.ShardReader
 }
 
 // open prepares for a shard that has deltas or due timers for about this many keys.
@@ -30,7 +30,7 @@ func (o *oldRows) forShard(v *view, shard, keys int) *view {
 	if v == nil || keys < minBulkKeys {
 		return v
 	}
-	reader := v.base.(stageport.ShardSource).ForShard(shard, keys)
+	reader := v.base.(pebblestate.ShardSource).ForShard(shard, keys)
 	o.readers = append(o.readers, reader)
 	own := *v
 	own.base = reader

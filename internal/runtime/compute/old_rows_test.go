@@ -13,7 +13,6 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/spill/spilltest"
-	"github.com/tridentd/tridentd/internal/base/stageport"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/exchange"
 	"github.com/tridentd/tridentd/internal/runtime/paging"
@@ -100,9 +99,9 @@ type bulkSource struct {
 	count func(keys int)
 }
 
-func (s bulkSource) ForShard(shard, keys int) stageport.ShardReader {
+func (s bulkSource) ForShard(shard, keys int) pebblestate.ShardReader {
 	s.count(keys)
-	return s.Reader.(stageport.ShardSource).ForShard(shard, keys)
+	return s.Reader.(pebblestate.ShardSource).ForShard(shard, keys)
 }
 
 // expiring deletes each key whose timer fires. Its value and its output row must equal the key.
@@ -176,8 +175,12 @@ func storeWithTimers(t *testing.T, p *plan.Process, keys int, paged bool) *pebbl
 	name := p.State.Schema.Name
 	own, rows, timers := NewRowWriter(1), NewRowWriter(1), NewRowWriter(1)
 	var pages paging.Shard
-	st := paging.NewState(paging.Config{}, 1, &p.State.Schema, false, 1)
-	check(pages.Begin(t.Context(), paging.Batch{Txid: 1, Adds: paged}, st, 0, emptyShard{name, own, timers}))
+	var config paging.Config
+	if !paged {
+		config.IndexBytes = paging.NoIndex
+	}
+	st := paging.NewState(config, 1, &p.State.Schema, false, 1)
+	check(pages.Begin(t.Context(), paging.Batch{Txid: 1}, st, 0, emptyShard{name, own, timers}))
 	for i := range keys {
 		key := userKey(nil, i)
 		rows.Set(key, key)

@@ -97,14 +97,13 @@ func newKeyWorker(w *shardWorker, process *plan.Process) *keyWorker {
 func (k *keyWorker) begin() {
 	w, c := k.worker, &k.context
 	k.operator, *c = k.process.NewOperator(), k.lasting
-	if w.exchange.SortsRows(&w.legacy) && k.process.NewRecombiner != nil {
+	if w.exchange.Ordered && k.process.NewRecombiner != nil {
 		k.recombiner = k.process.NewRecombiner(w.job.Uncombined)
 	}
 	c.Batch = w.job.Batch
-	c.Legacy = w.legacy
 	c.Skipped = w.job.Skipped
 	c.Now = w.in.Now
-	c.Cutoff, c.NextCutoff = w.stages.cutoffsOf(k.process.State, w.legacy, w.in.times)
+	c.Cutoff, c.NextCutoff = w.stages.cutoffsOf(k.process.State, w.in.times)
 	c.State = w.read
 	c.Index = w.indexOf(cmp.Or(k.process.Index, k.process.State).Schema.Name)
 	c.Index.Bind(w.job.Space)

@@ -259,9 +259,8 @@ func (l *rowLog) adopt(shards, shard int, writes []state.Write) {
 	}
 }
 
-// writeSet keeps the last write of each key, and sorts and digests these: see writeSetOf. A summed digest adds
-// up those of the rows, because several slots may write to one shard.
-func (l rowLog) writeSet(name string, summed bool) *state.WriteSet {
+// lastWrites returns the last write of each key, by shard and sorted.
+func (l rowLog) lastWrites() [][]state.Write {
 	var order []uint64
 	for shard, writes := range l {
 		if ascends(writes) {
@@ -281,10 +280,13 @@ func (l rowLog) writeSet(name string, summed bool) *state.WriteSet {
 		}
 		l[shard] = last
 	}
-	if !summed {
-		return writeSetOf(name, l)
-	}
-	set := &state.WriteSet{State: name, Shards: l}
+	return l
+}
+
+// writeSet returns the last write of each key. Its digest adds up those of the rows, because several slots may write
+// to one shard.
+func (l rowLog) writeSet(name string) *state.WriteSet {
+	set := &state.WriteSet{State: name, Shards: l.lastWrites()}
 	for _, writes := range l {
 		for i := range writes {
 			set.Digest += digest(seedChange).bytes(writes[i].Key).nullable(writes[i].Value).sum()
@@ -338,7 +340,6 @@ type Writes struct {
 	// starts holds, by state, the encoded starts of the windows that the slots of a cluster write to.
 	starts map[string][]string
 	maps   mapDigests
-	summed bool // false under plan.Legacy.FoldsStateDigests
 	space  *spill.Space
 
 	spilledOnSlots bool // see ShareOutput.Spilled

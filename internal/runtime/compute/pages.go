@@ -95,7 +95,6 @@ func (k *keyWorker) beginPages(ctx context.Context, st *paging.State) error {
 		Committed: w.job.Txid - 1 - batch.Txid(w.in.inFlight),
 		Epoch:     w.job.Attempt.Epoch,
 		Now:       w.in.Now,
-		Adds:      !w.legacy.OmitsPages,
 		Erases:    w.in.deleted != nil,
 		Space:     w.job.Space,
 	}

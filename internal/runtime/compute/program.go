@@ -40,7 +40,7 @@ func NewProgram(pl *plan.Plan, shards int) *Program {
 	checkTargets(pl)
 	p := &Program{plan: pl, Shards: shards, SourceAt: map[string]int{}, OnBad: plan.Skip}
 	p.paged = pagedStates(pl)
-	p.visible = VisibleStates(pl)
+	p.visible = visibleStates(pl)
 	for i, s := range pl.Sources {
 		p.SourceAt[s.ID] = i
 		p.Timed, p.Loads = p.Timed || s.Time != nil, p.Loads || s.LoadFirst

@@ -90,7 +90,6 @@ func (p *Program) assembleRejected(res *Result, expired [][]byte) {
 	}
 	p.numberRejected(res, put)
 	if set := p.rejectedSet(res.Job, writes); set.Writes > 0 {
-		set.Digest = res.adoptRejectedDigest(set.Digest)
 		if p.plan.RejectedRetention > 0 {
 			res.addReadable(set)
 		} else {
@@ -150,11 +149,10 @@ func (p *Program) rejectedSet(j *Job, writes *spill.SortBuffer) *state.WriteSet 
 	builder := j.Space.NewSetBuilder(set, p.Shards)
 	digests := slices.Repeat([]digest{digest(seedChange)}, p.Shards)
 	counts := make([]int64, p.Shards)
-	withText := j.Legacy().DigestsCauses
 	add := func(w state.Write) {
 		shard := state.ShardOf(w.Key, p.Shards)
 		builder.Add(shard, w)
-		if w.Value != nil && !withText {
+		if w.Value != nil {
 			w.Value = withoutText(w.Value)
 		}
 		digests[shard] = digests[shard].bytes(w.Key).nullable(w.Value)

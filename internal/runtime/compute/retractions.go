@@ -17,7 +17,7 @@ func (r *retractions) begin(own *plan.TaskContext) error {
 		return nil
 	}
 	r.context = plan.TaskContext{
-		Batch: own.Batch, Legacy: own.Legacy, Shard: own.Shard, OnBad: plan.Skip, Watermarks: own.Watermarks,
+		Batch: own.Batch, Shard: own.Shard, OnBad: plan.Skip, Watermarks: own.Watermarks,
 		Statics: own.Statics, EventTime: own.EventTime, Out: own.Out, Space: own.Space, Silent: true,
 		Rows: plan.RowCounts{Sent: r.context.Rows.Sent[:0]}, Speller: own.Speller, WasEmpty: own.WasEmpty,
 		Meter: own.Meter, Cutoffs: own.Cutoffs,

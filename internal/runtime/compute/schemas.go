@@ -3,7 +3,6 @@ package compute
 import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/format/schemaid"
-	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -44,11 +43,8 @@ func (l *EarlierLookups) Add(p batch.Partition, unknown string) {
 }
 
 // lookupsOf returns the lookups with which the task of a partition begins.
-func (j *Job) lookupsOf(p batch.Partition, legacy *plan.Legacy) schemaid.Lookups {
-	l := schemaid.Lookups{Repeats: j.Lookups.Complete}
-	if !legacy.OmitsSchemaSubjects {
-		l.Topic = p.Topic
-	}
+func (j *Job) lookupsOf(p batch.Partition) schemaid.Lookups {
+	l := schemaid.Lookups{Topic: p.Topic, Repeats: j.Lookups.Complete}
 	l.SetUnknown(j.Lookups.Unknown[p])
 	return l
 }

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/effort"
 	"github.com/tridentd/tridentd/internal/base/index"
 	"github.com/tridentd/tridentd/internal/base/phrase"
@@ -121,8 +121,7 @@ func (in *shardInput) sends() bool {
 	if !folds {
 		return true
 	}
-	sendsClosed := in.closed != nil || len(in.Closing) > 0 && in.job.Legacy().ClosesWindowsByShard
-	return fold.State.Emit&plan.EmitUpdates != 0 || sendsClosed
+	return fold.State.Emit&plan.EmitUpdates != 0 || in.closed != nil
 }
 
 // shardWorker runs shards of one exchange in one goroutine. Its writes refer to the tasks' deltas and to mem, which
@@ -154,7 +153,6 @@ type shardBatch struct {
 	in       *shardInput
 	job      *Job           // in.job
 	exchange *plan.Exchange // in.exchange
-	legacy   plan.Legacy    // of the job
 	sends    bool           // see shardInput.sends
 
 	sawMovedKey bool // see warnOfMovedKey
@@ -176,13 +174,13 @@ type shardBatch struct {
 // begin starts a batch.
 func (w *shardWorker) begin(ctx context.Context, s *Stages, from *pools, in *shardInput) {
 	w.shardBatch = shardBatch{
-		ctx: ctx, stages: s, in: in, job: in.job, exchange: in.exchange, legacy: in.job.Legacy(), sends: in.sends(),
+		ctx: ctx, stages: s, in: in, job: in.job, exchange: in.exchange, sends: in.sends(),
 		pinned: in.job.Space.Account(), read: s.readers(in.visible, &w.reads),
 	}
 	w.read = s.assertingUpstream(in.Number, w.read)
 	w.load = 0
 	w.sorted.Meter = &w.meter
-	w.sorted.Ordered = in.exchange.SortsRows(&w.legacy)
+	w.sorted.Ordered = in.exchange.Ordered
 	if w.sends {
 		w.frame.outbox, w.frame.spares = s.takeOutbox(from), &from.exchanges[in.Number].spares
 	}
@@ -287,9 +285,6 @@ func (w *shardWorker) runFold(ctx context.Context, fold *plan.Fold, out *shardOu
 		}
 		if err == nil && closes && !idle {
 			err = w.closeWindows(ctx, out)
-		}
-		if err == nil && closes && w.legacy.ClosesWindowsByShard {
-			err = w.sendClosed(w.takeClosed(out))
 		}
 		return err
 	})
@@ -545,7 +540,7 @@ func (w *shardWorker) update(ctx context.Context, st *plan.State, key, delta []b
 		return nil, err
 	}
 	if long {
-		w.tmp = agg.AppendSequence(w.tmp[:0], delta)
+		w.tmp = aggcell.AppendSequence(w.tmp[:0], delta)
 		out.writes = append(out.writes, state.Write{Op: state.Merge, Key: w.mem.copy(key), Value: w.mem.copy(w.tmp)})
 		return nil, w.appended(ctx, st, key, len(delta))
 	}

@@ -35,7 +35,7 @@ type ShareOutput struct {
 
 // NewShare returns an empty share.
 func (s *Stages) NewShare() *Share {
-	return &Share{stages: s, out: stateOutput{Writes: Writes{Overlays: Overlays{}, summed: true}}}
+	return &Share{stages: s, out: stateOutput{Writes: Writes{Overlays: Overlays{}}}}
 }
 
 // Begin sets the share's job. before holds the previous batch's event times.

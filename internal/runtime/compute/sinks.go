@@ -102,16 +102,13 @@ func (t *Task) RecordsFor(i int) int64 {
 	return n
 }
 
-// outputFor returns the tasks' records for sink i, as a stream if any have spilled. If nulls is set, they pass through
-// nullLeadingEmpties. The records that slots have kept are only counted, and kept is the sum of their digests.
-func (r *Result) outputFor(i int, nulls bool) (_ *sink.Output, kept uint64) {
+// outputFor returns the tasks' records for sink i, as a stream if any have spilled. The records that slots have kept
+// are only counted, and kept is the sum of their digests.
+func (r *Result) outputFor(i int) (_ *sink.Output, kept uint64) {
 	out, spilled := &sink.Output{Txid: r.Job.Txid, Time: r.Job.Time}, false
 	for k := range r.Tasks {
 		t := &r.Tasks[k]
 		if records := t.RecordsOf(i); len(records) > 0 {
-			if nulls {
-				nullLeadingEmpties(records)
-			}
 			out.Parts = append(out.Parts, sink.Part{Partition: t.Partition, Records: records})
 		}
 		out.Count = out.Count + t.RecordsFor(i)
@@ -123,12 +120,11 @@ func (r *Result) outputFor(i int, nulls bool) (_ *sink.Output, kept uint64) {
 	}
 	out.Parts, out.Stream = nil, sink.NewStream(func(yield func(sink.Part) bool) (err error) {
 		for k, more := 0, true; k < len(r.Tasks) && more && err == nil; k++ {
-			t, leading := &r.Tasks[k], nulls
+			t := &r.Tasks[k]
 			if len(t.RecordsOf(i)) > 0 {
 				more = yield(sink.Part{Partition: t.Partition, Records: t.RecordsOf(i)})
 			} else if t.RecordsFor(i) > 0 {
 				err = plan.SpilledRecords(t.spilled[i], func(records []sink.Record) bool {
-					leading = leading && nullLeadingEmpties(records)
 					more = yield(sink.Part{Partition: t.Partition, Records: records})
 					return more
 				})
@@ -158,13 +154,14 @@ func (p *Program) assembleSinks(res *Result, before []Given) error {
 		return nil
 	}
 	res.Outputs, res.Carry.Given = make([]*sink.Output, len(p.plan.Sinks)), before
+	res.adoptedChains = nil
 	var changes rowLog
-	fed, legacy := res.fedSinks(len(p.plan.Sinks)), res.Job.Legacy()
+	fed := res.fedSinks(len(p.plan.Sinks))
 	for i, s := range p.plan.Sinks {
 		if !fed[i] && s.Name != plan.DeadLettersSink && res.Job.Record == nil {
 			continue
 		}
-		out, kept := res.outputFor(i, legacy.NullsEmptyOutput && !s.KeepsEmpty)
+		out, kept := res.outputFor(i)
 		if s.Name == plan.DeadLettersSink {
 			if err := p.addLetters(res, out); err != nil {
 				return err
@@ -174,14 +171,12 @@ func (p *Program) assembleSinks(res *Result, before []Given) error {
 		switch adopted, ok := res.Job.adoptedSink(s.Name); {
 		case ok:
 			out.Chain, records = adopted.Chain, adopted.Records
-		case out.Count == 0 && !res.isCorrectedAndDeliveredTo(s.Name):
+		case out.Count == 0 && !res.Job.notesEmptyOutput(s.Name):
 			continue
 		case s.Name == plan.DeadLettersSink:
 			out.Chain = p.lettersChain(res, before[i].Chain, out)
-		case !legacy.FoldsSinkDigests:
-			out.Chain = summedOutputDigest(before[i].Chain, out, kept)
 		default:
-			out.Chain = OutputDigest(before[i].Chain, out)
+			out.Chain = summedOutputDigest(before[i].Chain, out, kept)
 		}
 		out.Chain = res.adoptSinkChain(s.Name, out.Chain)
 		after := Given{Txid: out.Txid, Records: before[i].Records + records, Chain: out.Chain}
@@ -191,6 +186,6 @@ func (p *Program) assembleSinks(res *Result, before []Given) error {
 		res.Outputs[i], res.Carry.Given[i] = out, after
 		changes.put(p.Shards, sinkKey(s.Name), after.row())
 	}
-	res.add(changes.writeSet(SinksState, false))
+	res.add(writeSetOf(SinksState, changes.lastWrites()))
 	return res.Job.Space.Err()
 }

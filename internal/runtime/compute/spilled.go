@@ -152,7 +152,7 @@ func (out *stateOutput) collectSpilled(p *plan.Process, shards []shardOutput, n 
 // timerSet returns the batch's writes to TimersState, or nil.
 func (out *stateOutput) timerSet(shards int) *state.WriteSet {
 	if out.timerRuns == nil {
-		return out.timers.writeSet(TimersState, out.summed)
+		return out.timers.writeSet(TimersState)
 	}
 	held := out.space.NewSorter() // for timers of other exchanges, whose keys are not in timerRuns
 	for shard, writes := range out.timers {
@@ -170,12 +170,10 @@ func (w *Writes) settle(name string, runs []*spill.Run, shards int) *state.Write
 		return nil
 	}
 	set := &state.WriteSet{State: name, Shards: make([][]state.Write, shards)}
-	final, ordered := w.space.NewIndexedWriter(), digest(seedChange)
+	final := w.space.NewIndexedWriter()
 	for shard := range shards {
 		c := w.space.Sorted(runs, shard)
-		own := digest(seedChange)
-		n := 0
-		for ok := c.Next(); ok; n++ {
+		for ok := c.Next(); ok; set.Writes++ {
 			var digested state.Write
 			var stored *spill.Entry
 			for key := c.Key; ok && bytes.Equal(c.Key, key); ok = c.Next() {
@@ -185,23 +183,12 @@ func (w *Writes) settle(name string, runs []*spill.Run, shards int) *state.Write
 					stored = &spill.Entry{Tag: c.Tag &^ tagStored, Key: c.Key, Value: c.Value}
 				}
 			}
-			if w.summed {
-				set.Digest += digest(seedChange).bytes(digested.Key).nullable(digested.Value).sum()
-			} else {
-				own = own.bytes(digested.Key).nullable(digested.Value)
-			}
+			set.Digest += digest(seedChange).bytes(digested.Key).nullable(digested.Value).sum()
 			if stored != nil {
 				digested = stored.Write()
 			}
 			final.Add(shard, spill.WriteEntry(digested))
 		}
-		set.Writes += int64(n)
-		if n > 0 {
-			ordered = ordered.word(uint64(shard)).word(uint64(n)).word(own.sum())
-		}
-	}
-	if !w.summed {
-		set.Digest = ordered.sum()
 	}
 	w.onDisk(set).Add(final.Flush())
 	return set

@@ -53,7 +53,7 @@ func (w *Writes) spilledRows(output *plan.State, shards []shardOutput, n int) *s
 	if runs == nil {
 		return nil
 	}
-	if !inOrder || !w.summed {
+	if !inOrder {
 		defer spill.Free(runs...)
 		return w.settle(output.Schema.Name, runs, n)
 	}

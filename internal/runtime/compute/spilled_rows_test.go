@@ -29,7 +29,7 @@ func scriptKey(letter string) []byte {
 
 // runOutputScript makes the calls of a script to the output of shard 0, and describes the resulting write set. Unless
 // spills is set, all writes stay in memory.
-func runOutputScript(t *testing.T, script string, spills, summed bool) []string {
+func runOutputScript(t *testing.T, script string, spills bool) []string {
 	t.Helper()
 	space := spilltest.Space(t, 64<<20)
 	rows := &plan.State{Schema: state.Schema{Name: "rows"}, Appends: true}
@@ -70,7 +70,7 @@ func runOutputScript(t *testing.T, script string, spills, summed bool) []string 
 		clear(key) // operators reuse their buffers
 		clear(value)
 	}
-	out := &stateOutput{Writes: Writes{Overlays: Overlays{}, summed: summed, space: space}}
+	out := &stateOutput{Writes: Writes{Overlays: Overlays{}, space: space}}
 	out.collect(exchange, shards, scriptShards)
 	return describeWrites(t, out.SetOf("rows"))
 }
@@ -104,19 +104,17 @@ func TestWritesToASpilledOutputEqualThoseInMemory(t *testing.T) {
 		"spill, put a, extend l, put m",
 		"spill, put m, extend l, spill, put n",
 	} {
-		for _, summed := range []bool{true, false} {
-			got := runOutputScript(t, script, true, summed)
-			want := runOutputScript(t, script, false, summed)
-			if !slices.Equal(got, want) {
-				t.Errorf("%s (summed: %t):\n got %q\nwant %q", script, summed, got, want)
-			}
+		got := runOutputScript(t, script, true)
+		want := runOutputScript(t, script, false)
+		if !slices.Equal(got, want) {
+			t.Errorf("%s:\n got %q\nwant %q", script, got, want)
 		}
 	}
 }
 
 func TestPuttingANilValueDoesNotDelete(t *testing.T) {
-	put := runOutputScript(t, "spill, putNil a", true, true)
-	if deleted := runOutputScript(t, "spill, delete a", true, true); slices.Equal(put, deleted) {
+	put := runOutputScript(t, "spill, putNil a", true)
+	if deleted := runOutputScript(t, "spill, delete a", true); slices.Equal(put, deleted) {
 		t.Errorf("both calls give %q", put)
 	}
 }

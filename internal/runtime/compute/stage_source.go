@@ -11,7 +11,6 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/internal/base/ahead"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/effort"
 	"github.com/tridentd/tridentd/internal/base/invariant"
@@ -58,12 +57,12 @@ func (s *Stages) SourceStage(ctx context.Context, j *Job, before *watermark.Time
 	for i, t := range tasks {
 		seen[i] = t.EventTime
 	}
-	return SourceOutput{tasks, s.withCutoffs(j, before, s.TimesAfter(j, before, seen))}, nil
+	return SourceOutput{tasks, s.withCutoffs(before, s.TimesAfter(j, before, seen))}, nil
 }
 
 // TimesAfter returns the event times that a batch leaves, whose ranges brought the event times in seen.
 func (s *Stages) TimesAfter(j *Job, before *watermark.Times, seen []int64) *watermark.Times {
-	after := before.Next(s.plan, j.Batch, seen, j.Legacy())
+	after := before.Next(s.plan, j.Batch, seen)
 	for i, src := range s.plan.Sources {
 		if src.Time != nil && s.cfg.Watermark != nil {
 			after.Marks[i] = s.cfg.Watermark(j.Txid, src.ID, after.Marks[i])
@@ -181,7 +180,7 @@ type sourceWorker struct {
 	task      plan.Task
 	frame     taskFrame
 	meter     effort.Meter
-	delegated ahead.Queue // see delegatingTask
+	delegated pool.Queue // see delegatingTask
 }
 
 // runSource reads one range through its source's task. It returns the rows of peeks even if the task fails.
@@ -230,8 +229,8 @@ func (s *Stages) beginSourceTask(w *sourceWorker, from *pools, j *Job, r batch.R
 	tc := s.beginTask(&w.frame, j, before, 0)
 	tc.Meter = &w.meter
 	tc.Partition, tc.OnBad = r.Partition, src.OnBad
-	tc.Lookups = j.lookupsOf(r.Partition, &tc.Legacy)
-	if s.plan.ReadsPartitionColumns(src) && !tc.Legacy.IgnoresPartitionColumns {
+	tc.Lookups = j.lookupsOf(r.Partition)
+	if src.Partitioned {
 		tc.PartitionColumns = hive.ColumnsOf(r.Topic)
 	}
 	if src.Time != nil {
@@ -298,9 +297,7 @@ func (s *Stages) feedTask(ctx context.Context, w *sourceWorker, r batch.Range) (
 	}
 	t = w.frame.finish(r.Partition)
 	t.Input = in.result()
-	if !tc.Legacy.ForgetsUnknownSchemas {
-		t.UnknownSchemas = tc.Lookups.Unknown()
-	}
+	t.UnknownSchemas = tc.Lookups.Unknown()
 	return t, nil
 }
 

@@ -36,7 +36,7 @@ type stateOutput struct {
 func (p *Program) newStateOutput(j *Job, prior Past, times *watermark.Times) *stateOutput {
 	return &stateOutput{
 		times:  times,
-		Writes: Writes{Overlays: Overlays{}, summed: !j.Legacy().FoldsStateDigests, space: j.Space},
+		Writes: Writes{Overlays: Overlays{}, space: j.Space},
 		wakes:  p.EditWakes(prior.Wakes),
 	}
 }
@@ -224,7 +224,7 @@ func (s *Stages) inputOf(ctx context.Context, step *Step, deltas []*plan.Deltas)
 		}
 		step.out.wakes.Set(name, wake)
 	}
-	if in.exchange.Total != nil && !step.Job.Legacy().OmitsEmptyTotal {
+	if in.exchange.Total != nil {
 		in.due = s.totals[step.Number]
 	}
 	return in, s.addDeleted(ctx, in, step.prior)
@@ -290,7 +290,6 @@ func (out *stateOutput) collectState(st *plan.State, shards []shardOutput, n int
 		return // windows only closed, or an operator changed nothing
 	}
 	set := &state.WriteSet{State: st.Schema.Name, Shards: make([][]state.Write, n)}
-	d := setDigest{summed: out.summed}
 	for i := range shards {
 		s := &shards[i]
 		if s.changes == 0 {
@@ -301,9 +300,8 @@ func (out *stateOutput) collectState(st *plan.State, shards []shardOutput, n int
 			out.onDisk(set).Add(s.spilled.writes.Flush())
 		}
 		set.Writes += s.changes
-		d.addShard(s.shard, s.changes, s.digest)
+		set.Digest += shardDigest(s.shard, s.changes, s.digest)
 	}
-	set.Digest = d.sum()
 	if hasOverlays(st) {
 		out.addReadable(set)
 	} else {
@@ -328,14 +326,14 @@ func (out *stateOutput) collectOperator(p *plan.Process, shards []shardOutput, n
 		}
 	}
 	if output != nil {
-		set := output.writeSet(p.Output.Schema.Name, out.summed)
+		set := output.writeSet(p.Output.Schema.Name)
 		for i := range shards {
 			replaceWrites(set, shards[i].stored)
 		}
 		out.addReadable(set)
 	}
 	if nodes != nil {
-		out.include(nodes.writeSet(p.State.Schema.Name, out.summed))
+		out.include(nodes.writeSet(p.State.Schema.Name))
 	}
 	if set := out.indexWrites(cmp.Or(p.Index, p.State).Schema.Name, shards, n); set != nil {
 		out.include(set)

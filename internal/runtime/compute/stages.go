@@ -153,12 +153,12 @@ func (s *Stages) beginTask(f *taskFrame, j *Job, before *watermark.Times, shard 
 		tc.Persist = make([]any, len(s.plan.Persists))
 	}
 	*tc = plan.TaskContext{
-		Batch: j.Batch, Legacy: j.Legacy(), Shard: shard, OnBad: s.OnBad, StepPolicies: s.plan.StepPolicies,
+		Batch: j.Batch, Shard: shard, OnBad: s.OnBad, StepPolicies: s.plan.StepPolicies,
 		Watermarks: before.Marks, Statics: j.Tables, Speller: s.plan.Speller(),
 		Skipped: j.Skipped, Uncombined: j.Uncombined,
 		EventTime: txstate.NoTime, Persist: tc.Persist, Sinks: tc.Sinks, Space: j.Space,
 	}
-	tc.Cutoffs = s.cutoffsIn(tc.Legacy, before)
+	tc.Cutoffs = s.cutoffsIn(before)
 	tc.Refused = s.refusedIn(j, tc)
 	if f.outbox != nil {
 		tc.Out = f.outbox.Begin(j.Space, f.spares)

@@ -59,7 +59,7 @@ func (p *Program) StepAhead(current *Step, i int, tasks []Task) Step {
 		wake, known := prior.Wakes.Of(st.Schema.Name)
 		step.TimersDue = !known || wake <= step.Now
 	}
-	step.TimersDue = step.TimersDue || e.Total != nil && j.createsTotals(&prior.Carry) || j.deletedFrom(e) != nil
+	step.TimersDue = step.TimersDue || e.Total != nil && !prior.hasTotals || j.deletedFrom(e) != nil
 	return step
 }
 

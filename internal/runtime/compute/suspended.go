@@ -37,7 +37,7 @@ func (p *Program) assembleSuspended(res *Result) {
 	for key, row := range now.States().Rows() {
 		rows.put(p.Shards, key, row)
 	}
-	res.add(rows.writeSet(runaway.State, false))
+	res.add(writeSetOf(runaway.State, rows.lastWrites()))
 	res.Schemas = []state.Schema{runaway.Schema()}
 	res.Carry.Suspended = now
 	res.Carry.Wakes = p.withoutSuspended(res.Carry.Wakes, now)

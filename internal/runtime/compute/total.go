@@ -10,11 +10,6 @@ import (
 
 // This file keeps the row of a plan.Total in existence.
 
-// createsTotals reports whether the batch visits the keys of all totals, also of those for which it has no other work.
-func (j *Job) createsTotals(before *Carry) bool {
-	return !before.hasTotals && !j.Legacy().OmitsEmptyTotal
-}
-
 // dueOfTotal returns the only key of a total, as if its timer fired.
 func dueOfTotal(t *plan.Total, shards int) exchange.Due {
 	due := exchange.Due{Shards: make([][][]byte, shards)}

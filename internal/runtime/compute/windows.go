@@ -190,7 +190,7 @@ func (p *Program) assembleWindows(res *Result, before Carry) {
 		}
 		after[name] = newStateWindows(st, closedAt)
 	}
-	res.add(changes.writeSet(windowsState, false))
+	res.add(writeSetOf(windowsState, changes.lastWrites()))
 }
 
 // advanceWindows is assembleWindows for one state. It returns the new stateWindows.closedAt, or nil if that is as

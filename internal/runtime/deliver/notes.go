@@ -3,14 +3,11 @@ package deliver
 import (
 	"context"
 
-	"github.com/tridentd/tridentd/internal/base/stageport"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/pebblestate"
 )
-
-var stores = stageport.Registered[*pebblestate.DB, *pebblestate.Snapshot, pebblestate.Migration, *pebblestate.SpillFile]()
 
 // hasOutput reports whether a sink has written to its current destination. The first batch there may not have committed
 // in the store yet.
@@ -25,7 +22,7 @@ func (c *Targets) restoreNote(t *target, hasOutput bool) error {
 	if !ok {
 		return nil
 	}
-	note, err := stores.SinkNote(c.cfg.DB(), t.name)
+	note, err := pebblestate.SinkNote(c.cfg.DB(), t.name)
 	if err != nil || note == nil {
 		return err
 	}
@@ -42,7 +39,7 @@ func (c *Targets) saveNotes(ctx context.Context) error {
 		if !ok {
 			continue
 		}
-		save := func(note []byte) error { return stores.SetSinkNote(ctx, c.cfg.DB(), t.name, note) }
+		save := func(note []byte) error { return pebblestate.SetSinkNote(ctx, c.cfg.DB(), t.name, note) }
 		if err := noter.SaveNote(save); err != nil {
 			return err
 		}

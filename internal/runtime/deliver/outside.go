@@ -14,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/change/plandiff"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -224,7 +225,7 @@ func since(ctx context.Context, db Store, p sink.Progress, at point, name string
 			same = true
 		case !same:
 			return false, false, nil
-		case len(e.Migrated) > 0, slices.ContainsFunc(e.States, func(d txstate.StateDigest) bool { return d.State == name }):
+		case plandiff.MayChangeRows(e.Migrated, name), slices.ContainsFunc(e.States, func(d txstate.StateDigest) bool { return d.State == name }):
 			return true, true, nil
 		}
 	}

@@ -27,7 +27,7 @@ import (
 // a sink, it looks for the receipts of all slots in its own destination.
 
 // Receipts lists, for each sink that the slots deliver, the last txid with output from one slot. It is in the encoding
-// of internal/runtime/cluster/share/README.md, and the zero value is the empty list.
+// of internal/cluster/share/README.md, and the zero value is the empty list.
 type Receipts string
 
 func appendReceipt(b []byte, name string, txid batch.Txid) []byte {

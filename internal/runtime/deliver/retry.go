@@ -7,8 +7,8 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/logging"
 	"github.com/tridentd/tridentd/internal/base/phrase"
-	"github.com/tridentd/tridentd/internal/base/statuslog"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/sink"
@@ -37,7 +37,7 @@ func (c *Targets) CheckRetry(res *compute.Result) error {
 		if err := t.checkPublished(res.Job.Txid, res.Outputs[i]); err != nil {
 			return err
 		}
-		if t.repeats() && !res.Corrected {
+		if t.repeats() && !res.Job.IsCorrected() {
 			if err := c.checkResent(t, &res.Job.Record.Entry, res.Outputs[i]); err != nil {
 				return err
 			}
@@ -72,11 +72,10 @@ func (c *Targets) checkResent(t *target, record *txstate.Entry, out *sink.Output
 	if out != nil && (out.Chain == sent.Chain || mayBeRebased && out.Count == sent.Records) {
 		return nil
 	}
-	upserts := c.cfg.Plan.SinkTraits[t.name].Rows != ""
-	if upserts && (out == nil || out.Count < sent.Records) {
+	if c.upserts(t) && (out == nil || out.Count < sent.Records) {
 		return t.differs("may have received", record.Txid, sent.Chain, out)
 	}
-	statuslog.Warn(c.cfg.Logger, statuslog.Warning{
+	logging.Warn(c.cfg.Logger, logging.Warning{
 		Subject: fmt.Sprintf("sink %s, txid %d", t.name, record.Txid),
 		Text:    "the batch's retry has other output than an earlier attempt, which the sink may have received too",
 		Remedy:  phrase.Of("if the difference matters, reconcile the output for %s", describeInput(record)),

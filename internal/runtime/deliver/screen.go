@@ -130,7 +130,7 @@ func (c *Targets) ReopenLetters(ctx context.Context, head compute.Head, res *com
 			}
 		}
 		switch {
-		case t.progress.Txid != out.Txid || t.progress.Chain == out.Chain && !res.Corrected:
+		case t.progress.Txid != out.Txid || t.progress.Chain == out.Chain && !res.Job.IsCorrected():
 		case t.repeats():
 			t.recall(head.Given[i], c.epoch)
 			t.claimed = false

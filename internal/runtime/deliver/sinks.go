@@ -11,10 +11,10 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/sorting"
+	"github.com/tridentd/tridentd/internal/change/definition"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -346,6 +346,12 @@ func (c *Targets) outputs(ctx context.Context, head compute.Head, res *compute.R
 			continue
 		}
 		before := head.Given[i]
+		if c.holdsOutdatedRows(res, i) {
+			if err := t.mark(ctx, before.Progress(c.epoch)); err != nil {
+				c.failed = t.name
+				return nil, err
+			}
+		}
 		switch p := t.progress; {
 		case bySlots(out) && (p == before.Progress(p.Epoch) || isDivided(p) && p.Txid >= before.Txid):
 			all = append(all, c.marker(t, out))

@@ -54,7 +54,6 @@ type Slot struct {
 
 type slotTarget struct {
 	target
-	outdated  bool // the sink is opened without its corrections
 	prepared  *sink.Output
 	delivered batch.Txid  // the highest txid that the target is known to have held
 	master    batch.Epoch // the last master that is known to have claimed the same destination
@@ -93,45 +92,20 @@ func (s *Slot) failure(ctx context.Context, name string, err error) error {
 	return sinkError(name, err)
 }
 
-// hasTwoForms reports whether the connector of a sink depends on plan.Choices. The slot learns those only from a batch.
-func (s *Slot) hasTwoForms(i int) bool {
-	p := s.cfg.Plan
-	return slices.ContainsFunc(p.SinkCorrections(), func(c plan.SinkCorrection) bool {
-		return c.Sink == p.Sinks[i].Name && len(p.Definition.SinkForms[c.Sink].Types) > 0
-	})
-}
-
-// open opens the slot's part of a sink, replacing any target that is already open for it.
-func (s *Slot) open(ctx context.Context, i int, outdated bool) (err error) {
-	p, name := s.cfg.Plan, s.cfg.Plan.Sinks[i].Name
-	if outdated {
-		if p, err = p.Compile(plan.Choices{Outdated: []string{plan.OutdatedSink(name)}}); err != nil {
-			return err
-		}
-	}
-	opened, err := p.Sinks[i].Division.Open(s.cfg.Slot, plan.Env{Logger: s.cfg.Logger.With("sink", name)})
-	if err != nil {
-		return err
-	}
-	if t := s.targets[i]; t != nil {
-		err = t.Close(ctx)
-	}
-	s.targets[i] = &slotTarget{target: target{Sink: opened, name: name}, outdated: outdated}
-	return err
-}
-
 // claim returns the claimed target of a sink.
-func (s *Slot) claim(ctx context.Context, i int, outdated bool) (*slotTarget, error) {
+func (s *Slot) claim(ctx context.Context, i int) (*slotTarget, error) {
 	if s.closed {
 		return nil, errors.New("the slot is closed")
 	}
-	outdated = outdated && s.hasTwoForms(i)
-	if t := s.targets[i]; t == nil || t.outdated != outdated {
-		if err := s.open(ctx, i, outdated); err != nil {
+	of := s.cfg.Plan.Sinks[i]
+	if s.targets[i] == nil {
+		opened, err := of.Division.Open(s.cfg.Slot, plan.Env{Logger: s.cfg.Logger.With("sink", of.Name)})
+		if err != nil {
 			return nil, err
 		}
+		s.targets[i] = &slotTarget{target: target{Sink: opened, name: of.Name}}
 	}
-	t, of := s.targets[i], s.cfg.Plan.Sinks[i]
+	t := s.targets[i]
 	if applied := s.cfg.Receipts().Of(of.Name); applied > t.delivered { // an earlier owner has delivered it
 		t.claimed, t.delivered = false, applied
 	}
@@ -155,11 +129,8 @@ func (s *Slot) claim(ctx context.Context, i int, outdated bool) (*slotTarget, er
 // logged, because the next output claims the target again, and the master may be about to replace the generation.
 func (s *Slot) Claim(ctx context.Context) {
 	for _, i := range s.cfg.Plan.SlotSinks() {
-		if s.hasTwoForms(i) { // it is a table, whose readers do not wait
-			continue
-		}
 		s.mu.Lock()
-		_, err := s.claim(ctx, i, false)
+		_, err := s.claim(ctx, i)
 		s.mu.Unlock()
 		if err != nil && ctx.Err() == nil {
 			s.cfg.Logger.Warn("the slot cannot claim a sink yet", "sink", s.cfg.Plan.Sinks[i].Name, "error", err)
@@ -171,9 +142,7 @@ func (s *Slot) Claim(ctx context.Context) {
 // without output. The pieces must stay readable until the batch is delivered or withdrawn. Offer returns the accepted
 // output, encoded for the journal in the job's space. It also returns the refused rows, each with its position in its
 // task's output.
-func (s *Slot) Offer(
-	ctx context.Context, j *compute.Job, c plan.Choices, pieces []Pieces,
-) (_ *spill.Blocks, refused []txstate.Refusal, _ error) {
+func (s *Slot) Offer(ctx context.Context, j *compute.Job, pieces []Pieces) (_ *spill.Blocks, refused []txstate.Refusal, _ error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	kept := keptWriter{blocks: j.Space.NewBlocks()}
@@ -182,7 +151,7 @@ func (s *Slot) Offer(
 			continue
 		}
 		name := s.cfg.Plan.Sinks[i].Name
-		t, err := s.claim(ctx, i, c.KeepsSink(name))
+		t, err := s.claim(ctx, i)
 		if err == nil && t.master != j.Attempt.Epoch {
 			err = s.checkMaster(ctx, i, claimedBy(j.Attempt.Epoch))
 		}
@@ -198,7 +167,7 @@ func (s *Slot) Offer(
 		if t.prepared == nil {
 			continue
 		}
-		if err := kept.add(name, t.prepared, s.hasTwoForms(i) && !t.outdated); err != nil {
+		if err := kept.add(name, t.prepared); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -327,7 +296,7 @@ func (s *Slot) deliver(ctx context.Context, i int, txid batch.Txid, k keptOutput
 	if err != nil {
 		return err
 	}
-	t, err := s.claim(ctx, i, !first.corrected)
+	t, err := s.claim(ctx, i)
 	if err != nil || t.delivered >= txid {
 		return err
 	}

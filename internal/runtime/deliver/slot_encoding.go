@@ -15,7 +15,7 @@ import (
 )
 
 // A slot's journal stores the output of a batch as sections, each with some records for one sink.
-// internal/runtime/cluster/share/README.md describes them. A block holds whole sections, and at most one for each sink.
+// internal/cluster/share/README.md describes them. A block holds whole sections, and at most one for each sink.
 
 // keptBlockBytes is about the size at which a block ends.
 const keptBlockBytes = 128 << 10
@@ -28,16 +28,15 @@ type keptWriter struct {
 
 // section is some output for one sink.
 type section struct {
-	sink      string
-	time      time.Time // the batch timestamp
-	parts     []sink.Part
-	corrected bool // the sink has applied a plan.SinkCorrection
+	sink  string
+	time  time.Time // the batch timestamp
+	parts []sink.Part
 }
 
 // add adds the output for a sink.
-func (w *keptWriter) add(name string, out *sink.Output, corrected bool) error {
+func (w *keptWriter) add(name string, out *sink.Output) error {
 	const partOverhead = 64
-	s := section{sink: name, time: out.Time, corrected: corrected}
+	s := section{sink: name, time: out.Time}
 	size := 0
 	for p := range out.Pieces() {
 		for rest := p.Records; len(rest) > 0; {
@@ -80,9 +79,6 @@ func (s *section) append(b []byte) []byte {
 	b = enc.AppendList(enc.AppendTime(b, s.time), s.parts, func(b []byte, p sink.Part) []byte {
 		return enc.AppendList(exchange.AppendPartition(b, p.Partition), p.Records, plan.AppendRecord)
 	})
-	if s.corrected {
-		b = append(b, 1)
-	}
 	binary.BigEndian.PutUint64(b[start-8:], uint64(len(b)-start))
 	return b
 }
@@ -138,7 +134,9 @@ func (k keptOutput) sections(yield func(section) bool) error {
 		s.parts = enc.ReadList(in, func(in *enc.Reader) sink.Part {
 			return sink.Part{Partition: exchange.ReadPartition(in), Records: enc.ReadList(in, plan.ReadRecord)}
 		})
-		s.corrected = len(in.Rest()) > 0 && in.Byte() == 1
+		if len(in.Rest()) > 0 {
+			in.Byte() // a flag of earlier releases
+		}
 		malformed = in.Done()
 		return malformed == nil && yield(s)
 	})

@@ -58,7 +58,7 @@ func TestKeptOutputSpansBlocks(t *testing.T) {
 	outputs := []Pieces{numbered(3, 1), numbered(30, keptBlockBytes/7), numbered(6, 1)}
 	w := keptWriter{blocks: spilltest.Space(t, 1).NewBlocks()}
 	for i, name := range names {
-		if err := w.add(name, &sink.Output{Stream: sink.NewStream(outputs[i].parts)}, false); err != nil {
+		if err := w.add(name, &sink.Output{Stream: sink.NewStream(outputs[i].parts)}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -107,7 +107,7 @@ func (d *divided) offer(s *deliver.Slot, txid batch.Txid, rows ...row) (*spill.B
 	j := &compute.Job{
 		Batch: &batch.Batch{Txid: txid, Attempt: batch.Attempt{Epoch: 1}, Time: time.Now()}, Space: spilltest.Space(d, 1),
 	}
-	kept, _, err := s.Offer(d.Context(), j, plan.Choices{}, []deliver.Pieces{pieces})
+	kept, _, err := s.Offer(d.Context(), j, []deliver.Pieces{pieces})
 	return kept, err
 }
 

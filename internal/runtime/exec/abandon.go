@@ -7,8 +7,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/tridentd/tridentd/internal/change/definition"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -20,7 +20,7 @@ func Abandon(ctx context.Context, p *plan.Plan, db *pebblestate.DB, now func() t
 		return err
 	}
 	x := New(Config{
-		Plan: p, DB: db, Shards: db.Shards(), Build: Build(), PlanSum: p.Sum(), Now: now,
+		Plan: p, DB: db, Shards: db.Shards(), Build: Build(), PlanSum: p.Sum(), Now: now, settles: true,
 		Delivery: Delivery{Deliver: true, Abandons: true, Without: without},
 	})
 	err = x.committer.targets.AdviseWithout(x.Abandon(ctx))

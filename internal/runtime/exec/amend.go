@@ -53,13 +53,13 @@ func (x *Executor) commitDelivered(ctx context.Context, f *flight) error {
 func (x *Executor) amend(ctx context.Context, f *flight, head compute.Head, refused *deliver.RefusedError) error {
 	was := f.result
 	j := *was.Job
-	j.Record = &compute.Record{Entry: *x.ledgerEntry(was), PredatesOperators: was.Job.Adopts()}
+	j.Record = &compute.Record{Entry: *x.ledgerEntry(was)}
 	j.Amending, j.Peeks = true, nil
 	j.Lookups = was.Lookups()
-	if was.Corrected {
+	if was.Job.IsCorrected() {
 		j.Record = was.Job.Record.Copy()
 	}
-	outdated := was.Corrected && f.forgetRefusals(j.Record, refused.Rows[0].Sink)
+	outdated := was.Job.IsCorrected() && f.forgetRefusals(j.Record, refused.Rows[0].Sink)
 	if !outdated {
 		j.Record.Refusals = mergeRefusals(j.Record.Refusals, refused.Rows)
 	}
@@ -76,7 +76,6 @@ func (x *Executor) amend(ctx context.Context, f *flight, head compute.Head, refu
 	if err != nil {
 		return err
 	}
-	res.Corrected, res.Corrections = was.Corrected, was.Corrections
 	// Later batches have read the first result, so nothing but the fate of the refused rows may differ.
 	if !slices.Equal(compute.ResultDigests(was), compute.ResultDigests(res)) ||
 		!outdated && res.Counts.Rejected != was.Counts.Rejected+int64(len(refused.Rows)) {

@@ -45,7 +45,7 @@ func (c *committer) answersToWrite(ctx context.Context, j *compute.Job) ([]pebbl
 		stored = r.Calls
 	}
 	return j.Answers.Input(stored, func(in pebblestate.Input) error {
-		return c.write(func() error { return c.db().WriteInput(ctx, in) })
+		return c.write(func() error { return pebblestate.WriteInput(ctx, c.db(), in) })
 	})
 }
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/spill"
-	"github.com/tridentd/tridentd/internal/runtime/remote"
+	"github.com/tridentd/tridentd/internal/cluster/remote"
 )
 
 // WorkerConfig configures the part of a cluster's worker that computes.

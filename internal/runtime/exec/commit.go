@@ -43,12 +43,14 @@ func (c *committer) record(ctx context.Context, res *compute.Result, took txstat
 	if err := c.db().Fits(c.commitOf(res, e)); err != nil {
 		return err
 	}
-	r := &compute.Record{Entry: *e, PredatesOperators: res.Job.Adopts()}
-	if res.Corrected { // the old record stays, so that a later attempt finds the same corrections and chains
+	r := &compute.Record{Entry: *e}
+	if res.Job.IsCorrected() { // the old digests stay, so that a later attempt finds the same chains
 		r = res.Job.Record.Copy()
 		r.Attempt = e.Attempt
 		r.Attempts = e.Attempts
-		r.Corrected = e.Corrected
+		r.Earlier = false
+		r.Ranges = e.Ranges
+		r.Uncombined = e.Uncombined
 		r.Calls = e.Calls
 	}
 	answers, err := c.answersToWrite(ctx, res.Job)
@@ -56,7 +58,7 @@ func (c *committer) record(ctx context.Context, res *compute.Result, took txstat
 		return err
 	}
 	input := append(c.sources.inboxes.inputOf(res.Job.Batch, nil), answers...)
-	if err := c.write(func() error { return c.db().RecordWithInput(ctx, r.Entry, input) }); err != nil {
+	if err := c.write(func() error { return pebblestate.RecordWithInput(ctx, c.db(), r.Entry, input) }); err != nil {
 		return err
 	}
 	for _, in := range c.sources.inboxes {
@@ -193,6 +195,5 @@ func (e *env) ledgerEntry(res *compute.Result) *txstate.Entry {
 	entry := e.program.EntryOf(res)
 	entry.Build = e.cfg.Build
 	entry.Plan = e.cfg.PlanSum
-	entry.Corrected = res.Corrections
 	return entry
 }

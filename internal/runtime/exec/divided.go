@@ -10,9 +10,9 @@ import (
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
-	"github.com/tridentd/tridentd/internal/runtime/convert"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/internal/runtime/verify"
+	"github.com/tridentd/tridentd/internal/upgrade"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -49,7 +49,7 @@ func leaveRecordedToMaster(x *Executor, snap *txstate.Snapshot) {
 	for _, e := range snap.Recorded {
 		deliveredTo := x.committer.targets.DeliveredTo(e.Txid)
 		delivered := slices.ContainsFunc(x.plan.SlotSinks(), func(i int) bool { return slices.Contains(deliveredTo, x.plan.Sinks[i].Name) })
-		if delivered || plan.Predates(e.Semantics, txstate.CurrentSemantics) || len(e.Corrected) > 0 || convert.Predates(&e, x.plan) {
+		if delivered || upgrade.IsEarlier(e.Semantics) || len(e.Corrected) > 0 {
 			x.remote.LeaveToMaster(snap.Txid + batch.Txid(len(snap.Recorded)))
 		}
 	}
@@ -118,7 +118,7 @@ func checkSlotOutput(p *plan.Plan, was, now *compute.Result, refused *deliver.Re
 				want--
 			}
 		}
-		if count(now, i) != want && !was.Corrected {
+		if count(now, i) != want && !was.Job.IsCorrected() {
 			return batch.NewError(batch.Permanent, batch.CodeNotDeterministic, "commit", fmt.Errorf(
 				"the batch was computed again because %w, and its output for sink %s differs", refused, p.Sinks[i].Name,
 			), verify.NotDeterministicRemedy)

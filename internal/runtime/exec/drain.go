@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/txstate"
@@ -118,7 +118,7 @@ func (x *Executor) StillOpen(ctx context.Context) ([]OpenWindows, error) {
 // String says in one line what is open and why.
 func (o OpenWindows) String() string {
 	text := fmt.Sprintf("%s: %s still open, until %s", o.State,
-		humanize.Count(o.Count, o.Kind+" is", o.Kind+"s are"), o.Until.Format(time.RFC3339Nano))
+		phrase.Count(o.Count, o.Kind+" is", o.Kind+"s are"), o.Until.Format(time.RFC3339Nano))
 	switch {
 	case o.ByBatch:
 		return text + " of batch time, which only a later run reaches"

@@ -8,9 +8,9 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
-	"github.com/tridentd/tridentd/internal/runtime/convert"
 	"github.com/tridentd/tridentd/internal/runtime/monitor"
 	"github.com/tridentd/tridentd/internal/runtime/verify"
+	"github.com/tridentd/tridentd/internal/upgrade"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -29,16 +29,33 @@ func (x *Executor) Drive(ctx context.Context, entries []txstate.Entry, pending i
 	return err
 }
 
+// Try computes the first recorded batch of the store as a run would, and discards the result.
+func (x *Executor) Try(ctx context.Context, recorded *txstate.Entry) error {
+	b := batchOf(recorded)
+	if _, err := x.Plan(ctx, b, true); err != nil {
+		return err
+	}
+	defer x.Abort([]*batch.Batch{b})
+	return x.Process(ctx, b)
+}
+
+// batchOf returns the batch that an entry records.
+func batchOf(e *txstate.Entry) *batch.Batch {
+	b := &batch.Batch{
+		Txid: e.Txid, Attempt: e.Attempt, Time: e.Time, Seed: e.Seed, Idle: e.Idle, Joined: e.Joined, Drain: e.Drain,
+		Advanced: e.Advanced, HeldClocks: e.HeldClocks, Active: e.Active,
+	}
+	for _, r := range e.Ranges {
+		b.Ranges = append(b.Ranges, r.Range)
+	}
+	return b
+}
+
 // DriveOptions are the settings of DriveWith.
 type DriveOptions struct {
 	Pending int // batches in flight
-	// Reworded, if set, is called for each batch of semantics version 1 whose rejected rows or dead letters now have a
-	// different step label or cause. Their digest could not be compared.
-	Reworded func(batch.Txid)
-	// Adopted, if set, is called for each batch that has adopted digests because an operator has been replaced.
+	// Adopted, if set, is called for each batch that has adopted digests because they cannot be computed any more.
 	Adopted func(batch.Txid)
-	// Rejected, if set, reads RejectedState of the recorded store. The rejected rows of such a batch are compared with it.
-	Rejected state.Reader
 	// Together is the maximum number of batches that share a commit, if memory allows. With 0, each commits alone.
 	Together int
 	// From is the first batch whose results must match its entry. Earlier batches are compared too, but a difference is
@@ -124,27 +141,18 @@ func (d *driver) run(ctx context.Context, entries iter.Seq2[txstate.Entry, error
 
 func (d *driver) begin(ctx context.Context, e *txstate.Entry, was uint64) error {
 	x := d.x
-	b := &batch.Batch{
-		Txid: e.Txid, Attempt: e.Attempt, Time: e.Time, Seed: e.Seed, Idle: e.Idle, Joined: e.Joined, Drain: e.Drain,
-		Advanced: e.Advanced, HeldClocks: e.HeldClocks, Active: e.Active,
-	}
-	for _, r := range e.Ranges {
-		b.Ranges = append(b.Ranges, r.Range)
-	}
+	b := batchOf(e)
 	if err := compute.CheckSemantics(e); err != nil {
 		return x.located(err, e.Txid)
 	}
 	if e.Chain != 0 || d.o.AnyInput {
-		rec := &compute.Record{Entry: *e, PredatesOperators: convert.Predates(e, x.plan)}
+		rec := &compute.Record{Entry: *e, Incomparable: !upgrade.HasComparableDigests(e.Semantics)}
 		if d.o.AnyInput {
 			rec.Ranges = nil
 			rec.Refusals = nil
 			rec.Calls = nil
 			rec.Corrected = nil
-			rec.PredatesOperators = false
-		}
-		for _, s := range e.Sinks {
-			rec.DeliveredTo = append(rec.DeliveredTo, s.Sink)
+			rec.Incomparable = false
 		}
 		x.line.setRecord(rec)
 	}
@@ -153,7 +161,6 @@ func (d *driver) begin(ctx context.Context, e *txstate.Entry, was uint64) error 
 	}
 	f := x.line.flight(b)
 	f.work = d.work
-	f.job.Semantics = cmp.Or(e.Semantics, f.job.Semantics)
 	f.job.Skipped = e.Skipped
 	f.job.Lookups = compute.LookupsIn(e)
 	f.job.Uncombined = e.Uncombined
@@ -169,7 +176,7 @@ func (d *driver) begin(ctx context.Context, e *txstate.Entry, was uint64) error 
 			return
 		}
 		r.res = f.result
-		if d.o.Kept != nil {
+		if d.o.Kept != nil && !f.job.Adopts() {
 			r.kept, r.err = verify.Kept(ctx, x.plan, r.res, d.o.Kept)
 			r.err = x.located(r.err, e.Txid)
 		}
@@ -228,12 +235,6 @@ func (d *driver) compare(ctx context.Context) error {
 		return r.err
 	}
 	diff := verify.Entry(x.ledgerEntry(r.res), r.e, d.chain(r.was))
-	if diff == nil && r.res.Reworded && d.o.Rejected != nil && r.b.Txid >= d.o.From {
-		var err error
-		if diff, err = verify.Rejected(ctx, r.res, d.o.Rejected); err != nil {
-			return err
-		}
-	}
 	switch {
 	case diff != nil && r.kept != nil:
 		diff.Keys = r.kept.Keys
@@ -242,9 +243,6 @@ func (d *driver) compare(ctx context.Context) error {
 	}
 	if err := d.ends(diff); err != nil {
 		return err
-	}
-	if r.res.Reworded && d.o.Reworded != nil {
-		d.o.Reworded(r.b.Txid)
 	}
 	if r.res.Job.Adopts() && d.o.Adopted != nil {
 		d.o.Adopted(r.b.Txid)

@@ -17,12 +17,12 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/spill"
+	"github.com/tridentd/tridentd/internal/cluster/remote"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/calls"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
-	"github.com/tridentd/tridentd/internal/runtime/remote"
 	"github.com/tridentd/tridentd/internal/runtime/runaway"
 	"github.com/tridentd/tridentd/internal/runtime/verify"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -208,7 +208,6 @@ func (x *Executor) process(ctx context.Context, f *flight) error {
 		}
 		before = previous.carry
 	}
-	x.check.inheritCorrections(f.job.Record)
 	began = x.cfg.Now()
 	prior := compute.Past{Carry: before, Overlays: x.line.overlaysBefore(f)}
 	res, err := x.stages.StateStage(ctx, f.job, prior, read)
@@ -249,14 +248,6 @@ func (x *Executor) process(ctx context.Context, f *flight) error {
 		if err := wait(ctx, previous.committed); err != nil {
 			return err
 		}
-	}
-	if res.Reworded && !x.cfg.replaying() {
-		x.log.Warn("the batch was recorded under semantics version 1, and the text of its rejected rows has changed since; "+
-			"it keeps the recorded digests", "txid", uint64(f.job.Txid))
-	}
-	if res.Job.Adopts() && !x.cfg.replaying() {
-		x.log.Info("the batch was recorded with operators that this release replaces; "+
-			"it keeps the recorded digests of their states and of sinks", "txid", uint64(f.job.Txid))
 	}
 	f.took.Process += x.cfg.Now().Sub(began)
 	f.job.Answers.Seal()

@@ -117,10 +117,10 @@ func (h *sinkHolds) failureOf(sink string, after *compute.Carry) *failing.Error 
 }
 
 // isHeldByFailure reports whether a sink, or one that is tied to it, must be held after a batch because its query
-// fails, is suspended, lacks a view or has an outlived plan.
+// fails, is suspended or lacks a view.
 func (h *sinkHolds) isHeldByFailure(sink string, after *compute.Carry) bool {
 	return h.now().LacksView(sink) || slices.ContainsFunc(h.now().Group(sink), func(tied string) bool {
-		return h.failureOf(tied, after) != nil || h.outlived[tied] != nil || after.Suspended.Of(tied) != nil
+		return h.failureOf(tied, after) != nil || after.Suspended.Of(tied) != nil
 	})
 }
 
@@ -144,17 +144,14 @@ func (x *Executor) checkFailingSinks(res *compute.Result) (err error) {
 	return err
 }
 
-// FailingSink returns an error if the last commit has left a sink without its rows, because its query fails, lacks a
-// view or has an outlived plan.
+// FailingSink returns an error if the last commit has left a sink without its rows, because its query fails or lacks a
+// view.
 func (x *Executor) FailingSink(ctx context.Context) error {
 	if err := x.planner.loadFailures(ctx); err != nil {
 		return x.located(err, 0)
 	}
 	head, _ := x.line.state()
 	for _, s := range x.planner.holds.sinks {
-		if err := x.planner.holds.outlived[s.Name]; err != nil {
-			return x.located(err, 0)
-		}
 		if failed := x.planner.holds.failureOf(s.Name, &head.Carry); failed != nil {
 			return x.located(failingSinkError(s.Name, failed), 0)
 		}

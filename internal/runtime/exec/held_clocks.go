@@ -12,8 +12,8 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/emitter/gen"
 	"github.com/tridentd/tridentd/internal/base/delay"
+	"github.com/tridentd/tridentd/internal/base/logging"
 	"github.com/tridentd/tridentd/internal/base/phrase"
-	"github.com/tridentd/tridentd/internal/base/statuslog"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/catchup"
 	"github.com/tridentd/tridentd/txstate"
@@ -133,7 +133,7 @@ func (p *planner) stepClock(c *sourceClock, o catchup.Observation) {
 		c.query = p.queryEnds(c.source)
 	case catchup.Warn:
 		c.query.cancel()
-		statuslog.Warn(p.log, statuslog.Warning{
+		logging.Warn(p.log, logging.Warning{
 			Subject: "timers after " + phrase.Source(c.source.ID()).Spell(p.plan.Speller()),
 			Text: fmt.Sprintf("at %s the source had not been read for %s, so timers in batch time stopped waiting for it",
 				o.Now.Format(time.RFC3339), catchup.Patience),

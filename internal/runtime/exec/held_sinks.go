@@ -9,7 +9,6 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/op/failing"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
 )
@@ -22,7 +21,6 @@ type sinkHolds struct {
 	// These are fixed once open has returned. The maps are by the name of the sink.
 	sinks    []plan.QuerySink    // the sinks that can be held
 	failures map[string][]string // see failing.OfSink; only for the sinks that have any
-	outlived map[string]error    // see definition.OutlivedSinks
 
 	mu      sync.Mutex // a leaf
 	machine lifecycle.Sinks
@@ -55,7 +53,6 @@ func trialsOf(cfg *Config) lifecycle.Trials {
 func (p *planner) openHolds(ctx context.Context, targets *deliver.Targets) error {
 	h := &p.holds
 	h.sinks = p.plan.StoredSinks()
-	h.outlived = definition.OutlivedSinks(p.plan)
 	h.failures = map[string][]string{}
 	h.machine.Trials = trialsOf(&p.cfg)
 	ties := targets.Ties()
@@ -139,9 +136,7 @@ func (p *planner) findCauses(ranges []batch.Range) lifecycle.Planning {
 	head, _ := p.line.state()
 	found := map[string]lifecycle.Cause{}
 	for _, s := range p.holds.sinks {
-		if p.holds.outlived[s.Name] != nil {
-			found[s.Name] = lifecycle.Cause{Kind: lifecycle.Outlived}
-		} else if e := p.suspended.Load().Of(s.Name); e != nil {
+		if e := p.suspended.Load().Of(s.Name); e != nil {
 			found[s.Name] = holdFor(e)
 		} else if failed := p.holds.failureOf(s.Name, &head.Carry); failed != nil {
 			found[s.Name] = lifecycle.Cause{Kind: lifecycle.QueryFails, Detail: failed.Error()}

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -96,5 +95,5 @@ func (p *planner) timesWithoutData(idle watermark.Idleness, advanced []batch.Adv
 	head, _ := p.line.state()
 	b := &batch.Batch{Idle: idle.Idle, Active: idle.Active, Advanced: advanced}
 	b.Joined = append(p.line.joinedAfter(head.Txid), p.joining...)
-	return head.Times.Next(p.plan, b, nil, plan.LegacyOf(p.program.Semantics()))
+	return head.Times.Next(p.plan, b, nil)
 }

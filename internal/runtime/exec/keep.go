@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/change/definition"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
@@ -41,7 +41,7 @@ func KeepOutput(ctx context.Context, p *plan.Plan, db *pebblestate.DB, o KeepOpt
 		return deliver.Keeping{}, err
 	}
 	x := New(Config{
-		Plan: p, DB: db, Shards: db.Shards(), Build: Build(), PlanSum: p.Sum(), Now: o.Now, Logger: o.Logger,
+		Plan: p, DB: db, Shards: db.Shards(), Build: Build(), PlanSum: p.Sum(), Now: o.Now, Logger: o.Logger, settles: true,
 		Delivery: Delivery{Deliver: true, Gathered: o.Gathered},
 	})
 	k, err := x.keepOutput(ctx, o)
@@ -79,5 +79,5 @@ func (x *Executor) keepOutput(ctx context.Context, o KeepOptions) (deliver.Keepi
 	record.Refusals = slices.DeleteFunc(record.Refusals, func(r txstate.Refusal) bool {
 		return !slices.Contains(k.Kept, r.Sink)
 	})
-	return k, x.db().ReplaceRecorded(ctx, record)
+	return k, pebblestate.ReplaceRecorded(ctx, x.db(), record)
 }

@@ -14,9 +14,10 @@ import (
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
+	"github.com/tridentd/tridentd/internal/base/index"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
-	"github.com/tridentd/tridentd/internal/runtime/paging"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -163,9 +164,9 @@ func (w *world) joinState(fs vfs.FS) (results map[string]int64, pages, nodes int
 			}
 			key, _, _ := value.DecodeKey(row.Key)
 			if name == "results" {
-				n, _ := agg.Results(nil, row.Value)
+				n, _ := aggcell.Results(nil, row.Value)
 				results[key.Str()] = n[0].Int()
-			} else if paging.IsPageKey(row.Key) {
+			} else if index.IsPageKey(row.Key) {
 				pages++
 			} else if state.IsIndexKey(row.Key) {
 				nodes++

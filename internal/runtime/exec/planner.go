@@ -15,11 +15,11 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/base/spill"
+	"github.com/tridentd/tridentd/internal/change/definition"
 	"github.com/tridentd/tridentd/internal/client/archive"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/align"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
 	"github.com/tridentd/tridentd/internal/runtime/runaway"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
@@ -170,7 +170,7 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 			return false, err
 		}
 	}
-	j, rec := &compute.Job{Batch: b, Semantics: p.program.Semantics()}, p.line.record(b.Txid)
+	j, rec := &compute.Job{Batch: b}, p.line.record(b.Txid)
 	j.Suspended = p.suspended.Load()
 	j.Skipped = p.chooseSkipped(b)
 	j.Uncombined = p.chooseUncombined(b.Txid)
@@ -181,9 +181,9 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 		}
 		j.Skipped = rec.Skipped
 		j.Lookups = compute.LookupsIn(&rec.Entry)
-		j.Uncombined = rec.Uncombined
+		j.Uncombined = uncombinedIn(rec, j.Uncombined)
 		j.Deleted = rec.Deleted
-		j.Record, j.Semantics = rec, cmp.Or(rec.Semantics, j.Semantics)
+		j.Record = rec
 		j.HeldSinks = rec.HeldSinks
 		j.Suspended = p.skippedBy(&rec.Entry)
 	} else if !recorded {
@@ -191,9 +191,6 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 	} else if p.cfg.Delivery.Deliver { // the write of its record has failed
 		p.decideHolds(b.Ranges)
 		j.HeldSinks = p.holds.now().Held()
-	}
-	if err := p.remote.CheckDistributable(j); err != nil {
-		return false, err
 	}
 	if !p.cfg.replaying() {
 		j.Peeks = compute.NewPeekLog(p.log, b.Txid)

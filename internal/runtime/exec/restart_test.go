@@ -14,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/txstate"
@@ -417,7 +418,7 @@ func (w *world) mean(fs vfs.FS, user string) float64 {
 	if err != nil || !ok {
 		w.t.Fatal(ok, err)
 	}
-	vs, err := agg.Results(nil, cells)
+	vs, err := aggcell.Results(nil, cells)
 	if err != nil {
 		w.t.Fatal(err)
 	}

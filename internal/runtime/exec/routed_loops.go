@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/client/ownoutput"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/upgrade"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -108,6 +109,6 @@ func (x *Executor) readsAlready(ctx context.Context, pattern *topicPattern, topi
 			return true
 		}
 		semantics, err := txstate.SemanticsOf(ctx, db.Store(), p.Joined)
-		return err == nil && semantics < txstate.Semantics8
+		return err == nil && upgrade.AllowedTopicLoops(semantics)
 	})
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
@@ -236,12 +236,12 @@ func TestSumsAreWide(t *testing.T) {
 	if err != nil || !ok {
 		t.Fatal(ok, err)
 	}
-	want, err := agg.Merge(nil, agg.AppendSumInt(nil, 4, most-8, 9), agg.AppendSumInt(nil, 0, 0, 0)) // 9 * (2^63-1)
+	want, err := aggcell.Merge(nil, aggcell.AppendSumInt(nil, 4, most-8, 9), aggcell.AppendSumInt(nil, 0, 0, 0)) // 9 * (2^63-1)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(cells, want) {
-		v, _ := agg.Results(nil, cells)
+		v, _ := aggcell.Results(nil, cells)
 		t.Errorf("9 * (2^63-1) is kept as %v", v)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/stageport"
 	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
 	"github.com/tridentd/tridentd/internal/runtime/monitor"
 	"github.com/tridentd/tridentd/internal/runtime/runaway"
@@ -17,15 +16,13 @@ import (
 // without that view's operator. All later batches of the executor skip the operator too. Only a migration ends the
 // suspension, and a new executor runs after it.
 
-var stores = stageport.Registered[*pebblestate.DB, *pebblestate.Snapshot, pebblestate.Migration, *pebblestate.SpillFile]()
-
 // newGuard returns the guard that detects runaway views, or nil if the executor never suspends one. Replays follow the
 // ledger instead, and a bounded run must leave all its views complete.
 func (e *env) newGuard() *runaway.Guard {
 	if !e.plan.ViewTimeouts.IsSet() || !e.cfg.Delivery.Deliver || e.cfg.Bounded || e.remote != nil {
 		return nil
 	}
-	return &runaway.Guard{Plan: e.plan, FreeBytes: func() int64 { return stores.FreeBytes(e.db()) }}
+	return &runaway.Guard{Plan: e.plan, FreeBytes: func() int64 { return pebblestate.FreeBytes(e.db()) }}
 }
 
 // watchViews cancels a batch in which a view runs away, until stop is called.

@@ -3,8 +3,8 @@ package exec_test
 import (
 	"context"
 	"errors"
-	"iter"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,7 +15,6 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/exchange"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/verify"
@@ -61,64 +60,26 @@ func TestRewordedCausesDoNotChangeDigests(t *testing.T) {
 		"rejected rows": {engine.OnBadRecord(engine.Skip)},
 		"dead letters":  {engine.DeadLetters(causes{}), engine.WithDeadLimit(engine.DeadLimit{Count: 1000})},
 	} {
-		for _, semantics := range []txstate.Semantics{txstate.SemanticsInitial, txstate.SemanticsStableDigests} {
-			w := newWorld(t)
-			w.fill(40)
-			w.rejecting("ann", "the text ends too early", opts...)
-			entries, fs := w.split(rand.New(rand.NewPCG(1, 2))), vfs.NewMem()
-			for i := range entries {
-				entries[i].Semantics = semantics
-			}
-			if err := w.drive(fs, entries, 2, nil); err != nil {
-				t.Fatal(err)
-			}
-			ledger, withRejections := w.outcomeOf(fs).entries, 0
-			for _, e := range ledger {
-				if e.Semantics != semantics {
-					t.Errorf("%s: txid %d has semantics %d, want %d", name, e.Txid, e.Semantics, semantics)
-				}
-				if e.Counts.Rejected > 0 {
-					withRejections++
-				}
-			}
-			if withRejections == 0 {
-				t.Fatalf("%s: nothing was rejected", name)
-			}
-			replay := func() (reworded int, err error) {
-				o := exec.DriveOptions{Pending: 2, Reworded: func(batch.Txid) { reworded++ }}
-				err = w.driven(vfs.NewMem(), nil, func(ctx context.Context, x *exec.Executor) error {
-					_, err := x.DriveWith(ctx, all(ledger), o)
-					return err
-				})
-				return reworded, err
-			}
-			if reworded, err := replay(); err != nil || reworded != 0 {
-				t.Errorf("%s, semantics %d, the same text: %d batches reworded, %v", name, semantics, reworded, err)
-			}
-
-			w.rejecting("ann", "unexpected end of input", opts...)
-			want := 0 // the text is no part of the digest
-			if semantics == txstate.SemanticsInitial {
-				want = withRejections
-			}
-			if reworded, err := replay(); err != nil || reworded != want {
-				t.Errorf("%s, semantics %d, new text: %d batches reworded, want %d; %v", name, semantics, reworded, want, err)
-			}
-
-			w.rejecting("bob", "the text ends too early", opts...)
-			if _, err := replay(); !isDifference(err) {
-				t.Errorf("%s, semantics %d, other rows rejected: %v", name, semantics, err)
-			}
+		w := newWorld(t)
+		w.fill(40)
+		w.rejecting("ann", "the text ends too early", opts...)
+		fs := vfs.NewMem()
+		if err := w.drive(fs, w.split(rand.New(rand.NewPCG(1, 2))), 2, nil); err != nil {
+			t.Fatal(err)
 		}
-	}
-}
+		ledger := w.outcomeOf(fs).entries
+		if !slices.ContainsFunc(ledger, func(e txstate.Entry) bool { return e.Counts.Rejected > 0 }) {
+			t.Fatalf("%s: nothing was rejected", name)
+		}
 
-func all(entries []txstate.Entry) iter.Seq2[txstate.Entry, error] {
-	return func(yield func(txstate.Entry, error) bool) {
-		for _, e := range entries {
-			if !yield(e, nil) {
-				return
-			}
+		w.rejecting("ann", "unexpected end of input", opts...)
+		if err := w.drive(vfs.NewMem(), ledger, 2, nil); err != nil {
+			t.Errorf("%s, new text: %v", name, err)
+		}
+
+		w.rejecting("bob", "the text ends too early", opts...)
+		if err := w.drive(vfs.NewMem(), ledger, 2, nil); !isDifference(err) {
+			t.Errorf("%s, other rows rejected: %v", name, err)
 		}
 	}
 }
@@ -170,40 +131,6 @@ func TestAnotherBuildFinishesARecordedBatchOnlyWithTheSameResult(t *testing.T) {
 	}
 	if e := got.entries[0]; e.Seed != recorded.Seed || e.Build != "another" {
 		t.Errorf("txid 1 has seed %d and build %q; seed %d was recorded", e.Seed, e.Build, recorded.Seed)
-	}
-}
-
-// Under the initial semantics, equal counts let a batch take the recorded digest. The stored rows must catch this.
-func TestAdoptedDigestIsCheckedAgainstTheStoredRows(t *testing.T) {
-	w, fs, skip := newWorld(t), vfs.NewMem(), engine.OnBadRecord(engine.Skip)
-	w.lines.add(0, "ann", "bob")
-	w.rejecting("ann", "no", skip)
-	entries := w.once(vfs.NewMem()).entries
-	for i := range entries {
-		entries[i].Chain, entries[i].Semantics = 0, txstate.SemanticsInitial
-	}
-	if err := w.drive(fs, entries, 1, nil); err != nil {
-		t.Fatal(err)
-	}
-	ledger := w.outcomeOf(fs).entries
-	db, err := w.open(fs)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer db.Close()
-	stored, err := db.State(compute.RejectedState)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for prefix, differs := range map[string]bool{"ann": false, "bob": true} {
-		w.rejecting(prefix, "reworded", skip)
-		err := w.driven(vfs.NewMem(), nil, func(ctx context.Context, x *exec.Executor) error {
-			_, err := x.DriveWith(ctx, all(ledger), exec.DriveOptions{Pending: 1, Rejected: stored})
-			return err
-		})
-		if isDifference(err) != differs || !differs && err != nil {
-			t.Errorf("rejecting %s: %v", prefix, err)
-		}
 	}
 }
 

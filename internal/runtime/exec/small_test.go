@@ -17,9 +17,8 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/change/definition"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/spec"
@@ -63,12 +62,12 @@ func parsed(tb testing.TB, file, text string) *plan.Plan {
 
 // planned is a pipeline in any language.
 type planned interface {
-	Plan() (*released.Plan, error)
+	Plan() (*plan.Plan, error)
 }
 
 func planOf(tb testing.TB, p planned) *plan.Plan {
 	tb.Helper()
-	pl, err := released.Unwrap(p.Plan())
+	pl, err := p.Plan()
 	if err != nil {
 		tb.Fatal(err)
 	}

@@ -20,14 +20,14 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/change/changeplan"
+	"github.com/tridentd/tridentd/internal/change/migrate"
+	"github.com/tridentd/tridentd/internal/change/plandiff"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/changeplan"
-	"github.com/tridentd/tridentd/internal/plan/plandiff"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
-	"github.com/tridentd/tridentd/internal/runtime/migrate"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -57,7 +57,7 @@ func (w *world) stages() *engine.Pipeline {
 
 	engine.Aggregate(windows, "gaps", agg.Count[event]("n"))
 	engine.Aggregate(engine.GroupBy(lines, func(s string) string { return s[:1] }, "line"), "quiet", agg.Count[string]("n"))
-	pl, err := released.Unwrap(p.Plan())
+	pl, err := p.Plan()
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -123,7 +123,7 @@ func (w *world) stages() *engine.Pipeline {
 	}
 	pl.Persists = append([]*plan.Persist{notes}, pl.Persists...)
 	folded("read", 0, nil)
-	return engine.Wrap(released.Of(pl))
+	return engine.Wrap(pl)
 }
 
 // fold isn't commutative: another order gives another value. It is associative in that it only joins.
@@ -329,7 +329,7 @@ func (w *world) rows(fs vfs.FS, name string) (n int) {
 // sum adds up the single aggregate of a state's rows.
 func (w *world) sum(fs vfs.FS, name string) (n int64) {
 	w.scan(fs, name, func(_, cells []byte) {
-		row, err := agg.Results(nil, cells)
+		row, err := aggcell.Results(nil, cells)
 		if err != nil {
 			w.t.Fatal(err)
 		}
@@ -571,7 +571,7 @@ func TestWindowClosesAgain(t *testing.T) {
 	got := func() map[string]string {
 		m := map[string]string{}
 		w.scan(fs, "sent", func(key, cells []byte) {
-			row, err := agg.Results(nil, cells)
+			row, err := aggcell.Results(nil, cells)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -1,16 +1,16 @@
 package exec
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
-	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/change/definition"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
-	"github.com/tridentd/tridentd/internal/runtime/convert"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
+	"github.com/tridentd/tridentd/internal/upgrade"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -47,12 +47,11 @@ func (x *Executor) takeOver(ctx context.Context) (txstate.Snapshot, error) {
 	}
 	c.schemas, err = definition.Adopt(ctx, x.db(), definition.Adoption{
 		Plan: x.plan, Sum: x.cfg.PlanSum, Txid: snap.Txid, Replaying: x.cfg.replaying(), Logger: x.log, Now: x.cfg.Now,
-		Delivers: x.cfg.Delivery.Deliver,
+		Delivers: x.cfg.Delivery.Deliver, Settles: x.cfg.settles,
 	})
 	if err != nil {
 		return snap, err
 	}
-	x.plan.Reading.Fix()
 	head, _ := x.line.state()
 	err = c.targets.Claim(ctx, head, &snap, func(txid batch.Txid) bool {
 		r := x.line.record(txid)
@@ -75,7 +74,7 @@ func (x *Executor) restore(ctx context.Context, snap *txstate.Snapshot) error {
 	if err != nil {
 		return err
 	}
-	applied, err := x.check.lastCorrections(ctx, snap)
+	committed, err := txstate.SemanticsOf(ctx, x.db().Store(), snap.Txid)
 	if err != nil {
 		return err
 	}
@@ -85,9 +84,6 @@ func (x *Executor) restore(ctx context.Context, snap *txstate.Snapshot) error {
 		if err != nil {
 			return err
 		}
-		if predatesCorrections(r) {
-			r.Corrections = definition.CorrectionsFor(x.plan, &e)
-		}
 		r.DeliveredTo = x.committer.targets.DeliveredTo(e.Txid)
 		records[e.Txid] = r
 	}
@@ -95,7 +91,9 @@ func (x *Executor) restore(ctx context.Context, snap *txstate.Snapshot) error {
 	if err != nil {
 		return err
 	}
-	x.check.corrections.Store(&applied)
+	if snap.Txid == 0 || upgrade.IsEarlier(committed) {
+		x.check.afterEarlier.Store(uint64(snap.Txid + 1))
+	}
 	x.planner.reset(snap, c, records, hasArchive)
 	x.planner.suspend(c.Suspended.Causes()...)
 	for _, e := range snap.Recorded {
@@ -106,7 +104,8 @@ func (x *Executor) restore(ctx context.Context, snap *txstate.Snapshot) error {
 
 // adoptRecord decides whether this run can finish a batch that is recorded but not committed. It refuses one from a
 // different pipeline definition. It accepts one from another build, or from a plan whose text differs although its
-// definition is the same, on condition that the batch produces the recorded digests or predates a correction.
+// definition is the same, on condition that the batch produces the recorded digests. For a batch of an
+// earlier release, see earlier.go.
 func (x *Executor) adoptRecord(ctx context.Context, e txstate.Entry) (*compute.Record, error) {
 	if err := compute.CheckSemantics(&e); err != nil {
 		return nil, err
@@ -118,19 +117,18 @@ func (x *Executor) adoptRecord(ctx context.Context, e txstate.Entry) (*compute.R
 		err.Txid = e.Txid
 		return err
 	}
-	r := &compute.Record{Entry: e, PredatesOperators: convert.Predates(&e, x.plan)}
+	r := &compute.Record{Entry: e}
+	if upgrade.IsEarlier(e.Semantics) {
+		adoptEarlier(r)
+	}
 	switch {
 	case e.Plan != x.cfg.PlanSum:
 		r.Foreign = refusal("txid %d was recorded by plan %016x and hasn't committed; the plan now is %016x",
 			e.Txid, e.Plan, x.cfg.PlanSum)
-		was, known, err := x.db().PlanWith(ctx, e.Plan)
-		if err != nil {
-			return nil, err
+		if finishes, err := definition.Finishes(ctx, x.db(), x.plan, e.Plan); err != nil || !finishes {
+			return nil, cmp.Or(err, r.Foreign)
 		}
-		if !known || x.plan.Definition == nil || !definition.Defines(was.Definition, x.plan) {
-			return nil, r.Foreign
-		}
-	case e.Build != x.cfg.Build, plan.Predates(e.Semantics, txstate.CurrentSemantics) && !x.plan.Choices.InitialSemantics:
+	case e.Build != x.cfg.Build, upgrade.IsEarlier(e.Semantics):
 		// Builds without version information have the same name, so older semantics also show another build.
 		r.Foreign = refusal("txid %d was recorded by build %q and hasn't committed; this build, %q, computes a different result",
 			e.Txid, e.Build, x.cfg.Build)

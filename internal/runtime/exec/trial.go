@@ -99,7 +99,7 @@ func (x *Executor) processFailed(ctx context.Context, f *flight, failure error) 
 	if err := x.retryOverflow(f, failure); err != nil {
 		return err
 	}
-	if step := x.stepToUncombine(f, failure); step != "" && !f.fixed {
+	if step := x.stepToUncombine(f, failure); step != "" && (!f.fixed || isEarlier(f.job)) {
 		x.planner.uncombine(step, f.job.Txid)
 		return x.runAgain(f.job.Txid, coordinator.ErrInterrupted)
 	}
@@ -113,7 +113,7 @@ func (x *Executor) processFailed(ctx context.Context, f *flight, failure error) 
 		return x.runAgain(b.Txid, coordinator.ErrInterrupted)
 	}
 	if f.fixed || !x.canAvoid(f, sink, failure) {
-		return x.sources.inboxes.postponed(b, x.adviseSkip(f, failure))
+		return x.sources.inboxes.postponed(b, x.check.explainStop(f.job, x.adviseSkip(f, failure)))
 	}
 	x.avoid(f, sink, failure)
 	return x.runAgain(b.Txid, coordinator.ErrInterrupted)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 )
 
 // The tasks of an agg.Combine merge the values of a key before they reach its state. If the function fails on such a
@@ -20,7 +21,7 @@ const uncombinedBatches = 16
 // stepToUncombine names the step that has failed while it combined values, or returns "".
 func (x *Executor) stepToUncombine(f *flight, failure error) string {
 	e, ok := errors.AsType[*batch.Error](failure)
-	if !ok || !failsOnRows(e) || f.job.Legacy().RejectsCombinedValues || slices.Contains(f.job.Uncombined, e.Op) {
+	if !ok || !failsOnRows(e) || slices.Contains(f.job.Uncombined, e.Op) {
 		return ""
 	}
 	combines := func(exchange *plan.Exchange) bool { return exchange.Custom != nil && exchange.Custom.CombinesIn(e.Op) }
@@ -35,6 +36,15 @@ func (p *planner) uncombine(step string, txid batch.Txid) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.uncombinedUntil[step] = txid + uncombinedBatches
+}
+
+// uncombinedIn returns txstate.Entry.Uncombined for a recorded batch. An earlier release may have combined the values of a
+// step that now fails, so its batch also gets the chosen steps.
+func uncombinedIn(r *compute.Record, chosen []string) []string {
+	if !r.Earlier {
+		return r.Uncombined
+	}
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.Uncombined, chosen))))
 }
 
 // chooseUncombined returns txstate.Entry.Uncombined for a batch that is not recorded.

@@ -24,9 +24,8 @@ import (
 	"github.com/tridentd/tridentd/coordinator"
 	"github.com/tridentd/tridentd/coordinator/runner"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/change/definition"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
@@ -151,7 +150,7 @@ func (w *world) pipeline() *plan.Plan {
 	if p == nil {
 		p = w.everything
 	}
-	pl, err := released.Unwrap(p().Plan())
+	pl, err := p().Plan()
 	if err != nil {
 		w.t.Fatal(err)
 	}

@@ -29,5 +29,5 @@ func MarkChecked(ctx context.Context, db *pebblestate.DB, s *plan.Received) erro
 	d.Generated = nil
 	d.CheckedAt = 0
 	n.Tables[s.Table.Source] = d
-	return db.WriteInput(ctx, pebblestate.Input{Log: s.Server.Name(), Note: n.encode()})
+	return pebblestate.WriteInput(ctx, db, pebblestate.Input{Log: s.Server.Name(), Note: n.encode()})
 }

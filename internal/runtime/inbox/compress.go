@@ -81,7 +81,7 @@ func decompress(dst, compressed []byte) ([]byte, error) {
 
 // storedSegment reads an encoded segment from the store, and decompresses it if necessary.
 func storedSegment(snap *pebblestate.Snapshot, log string, number uint64) (data []byte, ok bool, err error) {
-	data, ok, err = snap.InputSegment(log, number)
+	data, ok, err = pebblestate.ReadInputSegment(snap, log, number)
 	if err != nil || !isCompressed(data) {
 		return data, ok, err
 	}

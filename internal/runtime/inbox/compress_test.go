@@ -26,7 +26,7 @@ func TestCopyIsStoredCompressed(t *testing.T) {
 
 	snap, err := r.db.Snapshot()
 	r.must(err)
-	stored, _, err := snap.InputSegment("test", 0)
+	stored, _, err := pebblestate.ReadInputSegment(snap, "test", 0)
 	r.must(err)
 	r.must(snap.Close())
 	if len(stored) > segmentBytes/100 {
@@ -34,6 +34,6 @@ func TestCopyIsStoredCompressed(t *testing.T) {
 	}
 
 	truncated := []pebblestate.InputSegment{{Number: 0, Data: stored[:len(stored)/2]}}
-	r.must(r.db.WriteInput(t.Context(), pebblestate.Input{Log: "test", Segments: truncated}))
+	r.must(pebblestate.WriteInput(t.Context(), r.db, pebblestate.Input{Log: "test", Segments: truncated}))
 	r.expect(r.reread(1), string(batch.CodeStoreDamaged))
 }

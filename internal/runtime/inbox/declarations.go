@@ -101,7 +101,7 @@ func AwaitsCheck(ctx context.Context, snap *pebblestate.Snapshot, s *plan.Receiv
 	if err != nil {
 		return false, err
 	}
-	read, err := snap.InputRead(ctx, s.Server.Name())
+	read, err := pebblestate.InputRead(ctx, snap, s.Server.Name())
 	d := notes[s.Server.Name()].Tables[s.Table.Source]
 	return d.needsCheck(s) || read < d.CheckedAt, err
 }

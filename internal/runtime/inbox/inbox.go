@@ -159,7 +159,7 @@ func Open(ctx context.Context, cfg Config, saved []txstate.SavedPosition) (*Inbo
 	}
 	in.note.Position, in.note.Segments = in.position, in.whole
 	write := pebblestate.Input{Log: in.name, Note: in.note.encode(), Discard: incomplete, DiscardFrom: in.whole}
-	return in, cfg.DB().WriteInput(ctx, write)
+	return in, pebblestate.WriteInput(ctx, cfg.DB(), write)
 }
 
 // recover finds the pending segments and the last checkpoint. It drops the segments of an incomplete transaction, and
@@ -169,7 +169,7 @@ func (in *Inbox) recover(ctx context.Context, snap *pebblestate.Snapshot) (incom
 	if err != nil {
 		return false, err
 	}
-	read, err := snap.InputRead(ctx, in.name)
+	read, err := pebblestate.InputRead(ctx, snap, in.name)
 	if err != nil {
 		return false, err
 	}

@@ -55,7 +55,7 @@ func (n *note) encode() []byte {
 
 // readNotes returns the notes of all inboxes, by name.
 func readNotes(ctx context.Context, snap *pebblestate.Snapshot) (map[string]note, error) {
-	stored, err := snap.InputNotes(ctx)
+	stored, err := pebblestate.InputNotes(ctx, snap)
 	notes := map[string]note{}
 	for name, b := range stored { // order: a map is made
 		var n note
@@ -96,7 +96,7 @@ func LoadingOf(ctx context.Context, snap *pebblestate.Snapshot) (l Loading, _ er
 func MarkSupplied(ctx context.Context, db *pebblestate.DB, p *plan.Plan) error {
 	n := note{Supplied: true}
 	for _, sources := range p.ReceivedByServer() {
-		if err := db.WriteInput(ctx, pebblestate.Input{Log: sources[0].Server.Name(), Note: n.encode()}); err != nil {
+		if err := pebblestate.WriteInput(ctx, db, pebblestate.Input{Log: sources[0].Server.Name(), Note: n.encode()}); err != nil {
 			return err
 		}
 	}
@@ -131,7 +131,7 @@ func AttachedExcept(ctx context.Context, db *pebblestate.DB, except []plan.Conne
 		return nil, err
 	}
 	defer snap.Close() //nolint:errcheck // it only reads
-	stored, err := snap.InputNotes(ctx)
+	stored, err := pebblestate.InputNotes(ctx, snap)
 	for _, name := range slices.Sorted(maps.Keys(stored)) {
 		if slices.ContainsFunc(except, func(c plan.Connection) bool { return c.Server.Name() == name }) {
 			continue
@@ -161,7 +161,7 @@ func editNotes(ctx context.Context, db *pebblestate.DB, edit func(server string,
 	notes, err := notesOf(ctx, db)
 	for name, n := range notes { // order: the notes are independent
 		if err == nil && edit(name, &n) {
-			err = db.WriteInput(ctx, pebblestate.Input{Log: name, Note: n.encode()})
+			err = pebblestate.WriteInput(ctx, db, pebblestate.Input{Log: name, Note: n.encode()})
 		}
 	}
 	return err

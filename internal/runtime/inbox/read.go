@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/ahead"
 	"github.com/tridentd/tridentd/internal/base/pool"
+	"github.com/tridentd/tridentd/pebblestate"
 )
 
 // decompressedAhead is the number of segments that are decompressed while an earlier one is being read.
@@ -22,7 +22,7 @@ type reading struct {
 	yield func(*batch.Chunk) error
 
 	chunk   batch.Chunk
-	queue   ahead.Queue
+	queue   pool.Queue
 	buffers pool.List[[]byte] // for decompressed segments
 }
 
@@ -31,7 +31,7 @@ func (r *reader) Read(ctx context.Context, of batch.Range, yield func(*batch.Chu
 	if !ok {
 		return unreplayable(of, errors.New("it names no kept input"))
 	}
-	read := &reading{reader: r, of: of, yield: yield, queue: ahead.Queue{Limit: decompressedAhead}}
+	read := &reading{reader: r, of: of, yield: yield, queue: pool.Queue{Limit: decompressedAhead}}
 	defer read.queue.Abandon()
 	for number := first; number <= last; number++ {
 		if err := read.take(number); err != nil {
@@ -78,7 +78,7 @@ func (r *reading) stored(number uint64) ([]byte, error) {
 		return nil, err
 	}
 	defer snap.Close() //nolint:errcheck // it only reads
-	data, ok, err := snap.InputSegment(r.source.Server.Name(), number)
+	data, ok, err := pebblestate.ReadInputSegment(snap, r.source.Server.Name(), number)
 	if err == nil && !ok {
 		return nil, unreplayable(r.of, errors.New("the store no longer has its records"))
 	}
@@ -108,7 +108,7 @@ func (r *reading) corrupt(number uint64, cause error) error {
 	return corrupt(r.source.Server.Name(), fmt.Errorf("segment %d: %w", number, cause))
 }
 
-// decompression is the ahead.Job of a compressed segment.
+// decompression is the pool.Job of a compressed segment.
 type decompression struct {
 	reading    *reading
 	number     uint64

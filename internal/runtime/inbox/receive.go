@@ -88,7 +88,7 @@ func (in *Inbox) discardOpen(ctx context.Context) {
 	in.streaming = false
 	in.mu.Unlock()
 	if discard.Discard {
-		_ = in.cfg.DB().WriteInput(ctx, discard) // it only frees space: no run reads past the last checkpoint
+		_ = pebblestate.WriteInput(ctx, in.cfg.DB(), discard) // it only frees space: no run reads past the last checkpoint
 	}
 }
 
@@ -342,7 +342,7 @@ func (in *Inbox) noteDurable(position, segments uint64, ofNote bool) {
 func (in *Inbox) write(ctx context.Context, write pebblestate.Input) error {
 	pauses := delay.Doubling(minRetry, maxRetry)
 	for {
-		err := in.cfg.DB().WriteInput(ctx, write)
+		err := pebblestate.WriteInput(ctx, in.cfg.DB(), write)
 		reopens := errors.Is(err, pebblestate.ErrClosed) || errors.Is(err, pebblestate.ErrUnknownOutcome)
 		if err == nil || !reopens && batch.KindOf(err) == batch.Permanent {
 			return err

@@ -275,7 +275,7 @@ func (s *Staged) Prepare(ctx context.Context) error {
 	if !cleared {
 		return nil
 	}
-	return db.WriteInput(ctx, pebblestate.Input{Log: s.in.name, Note: n.encode()})
+	return pebblestate.WriteInput(ctx, db, pebblestate.Input{Log: s.in.name, Note: n.encode()})
 }
 
 // Finish lets the next version continue the tables where ReadChanges has left them. It is called after the store has

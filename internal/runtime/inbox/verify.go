@@ -242,7 +242,7 @@ func (in *Inbox) snapshotAfter(ctx context.Context, f *fork) (_ *pebblestate.Sna
 
 // lastRead returns the position of the last segment that the batches of a snapshot have read, or 0.
 func (in *Inbox) lastRead(ctx context.Context, snap *pebblestate.Snapshot) (position uint64, _ error) {
-	read, err := snap.InputRead(ctx, in.name)
+	read, err := pebblestate.InputRead(ctx, snap, in.name)
 	if err != nil || read == 0 {
 		return 0, err
 	}

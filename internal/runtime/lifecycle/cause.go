@@ -13,7 +13,6 @@ type Kind uint8
 // The kinds of causes. Cause.String explains each.
 const (
 	None Kind = iota
-	Outlived
 	Refused
 	Broken
 	Locked
@@ -33,7 +32,6 @@ func (c Cause) String() string {
 		return c.Detail
 	}
 	text := [...]string{
-		Outlived:       "its stored plan is out of date until you rebuild it",
 		Refused:        "its destination refuses a row",
 		Broken:         "its destination needs repair",
 		Locked:         "its destination is locked",

@@ -150,8 +150,6 @@ func (ev Planning) apply(m *Sinks) (actions []Action) {
 func (m *Sinks) ownCause(sink Sink, ev Planning) (cause Cause) {
 	s, found := m.states[sink.Name], ev.Found[sink.Name]
 	switch {
-	case found.Kind == Outlived:
-		return found
 	case m.IsPaused(sink.Name):
 		return s.refusal
 	case s.foreseen.Txid > ev.Head:

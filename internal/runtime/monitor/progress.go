@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/effort"
-	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -90,12 +90,12 @@ func Describe(p *plan.Plan, o *plan.Outline, u effort.Usage) string {
 // separately. So a view is charged only with the rows that it has produced itself.
 func Summarize(p *plan.Plan, o *plan.Outline, u effort.Usage) string {
 	text := fmt.Sprintf("%s has taken %s, examined %s and emitted %s", Describe(p, o, u),
-		u.Worked.Round(100*time.Millisecond), humanize.Count(u.Examined, "row", "rows"), humanize.Int(u.Emitted))
+		u.Worked.Round(100*time.Millisecond), phrase.Count(u.Examined, "row", "rows"), phrase.Int(u.Emitted))
 	if runsReaders(p, o, u.Stage) {
 		text += ", including the filters and expressions of all that reads it"
 	}
 	if u.Expanded > u.Examined/100 {
-		text += fmt.Sprintf("; %s of the examined rows come from lists in %s", humanize.Int(u.Expanded), u.Expander)
+		text += fmt.Sprintf("; %s of the examined rows come from lists in %s", phrase.Int(u.Expanded), u.Expander)
 	}
 	return text
 }

@@ -12,10 +12,10 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/logging"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/internal/base/sorting"
-	"github.com/tridentd/tridentd/internal/base/statuslog"
 	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -93,9 +93,9 @@ func (b *Board) Warn(w plan.Warning) {
 	}
 }
 
-// Logger wraps log so that the warnings logged with statuslog.Warn go to the board.
+// Logger wraps log so that the warnings logged with logging.Warn go to the board.
 func (b *Board) Logger(log hclog.Logger) hclog.Logger {
-	return statuslog.Attach(log, func(w statuslog.Warning) {
+	return logging.Attach(log, func(w logging.Warning) {
 		b.Warn(plan.Warning{Subject: w.Subject, Text: w.Text, Remedy: w.Remedy.Spell(b.plan.Load().Speller())})
 	})
 }
@@ -147,9 +147,9 @@ func (b *Board) Report() (rejected []Rejections, warnings []string) {
 			line += " (" + w.Remedy + ")"
 		}
 		if w.Count > 0 {
-			line += "; " + humanize.Count(w.Count, "row", "rows") + " so far"
+			line += "; " + phrase.Count(w.Count, "row", "rows") + " so far"
 		} else if w.reports > 1 {
-			line += "; reported " + humanize.Count(w.reports, "time", "times")
+			line += "; reported " + phrase.Count(w.reports, "time", "times")
 		}
 		warnings = append(warnings, line)
 	}

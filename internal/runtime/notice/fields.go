@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/humanize"
 	"github.com/tridentd/tridentd/internal/base/names"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/internal/format/schemaid"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -216,7 +216,7 @@ func (w *watch) report() {
 		}
 		w.warn(plan.Warning{
 			Subject: w.subject + ", field " + path,
-			Text:    fmt.Sprintf("no record has it, so it is null (checked %s)", humanize.Records(w.records)),
+			Text:    fmt.Sprintf("no record has it, so it is null (checked %s)", phrase.Records(w.records)),
 			Remedy:  remedy,
 		})
 	}

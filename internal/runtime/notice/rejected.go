@@ -8,7 +8,6 @@ import (
 	"unicode"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/humanize"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/safetext"
@@ -58,7 +57,7 @@ func (b *Board) Rejected(at plan.Origin, r *plan.Rejected, deadLetter bool) {
 	}
 	s := shape{kind: r.Kind, step: r.Step, deadLetter: deadLetter}
 	if r.Kind == plan.RejectBad {
-		_, reason := plan.PartsOfCause(r)
+		_, reason := r.PartsOfCause()
 		s.text = fingerprint(reason[:min(len(reason), maxCauseBytes)])
 	} else {
 		s.remedy = r.Remedy
@@ -156,6 +155,6 @@ func (b *Board) logRejected(pause time.Duration) {
 		if r.Remedy != "" {
 			args = append(args, "remedy", r.Remedy)
 		}
-		b.cfg.Logger.Warn("rejected "+humanize.Count(r.Count, "row", "rows")+" so far", args...)
+		b.cfg.Logger.Warn("rejected "+phrase.Count(r.Count, "row", "rows")+" so far", args...)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -209,7 +209,7 @@ func (w *watch) warnOfVanished(f *usualField, c *batch.Chunk, i int) {
 	w.warn(plan.Warning{
 		Subject: w.subject + ", field " + f.path,
 		Text: fmt.Sprintf("earlier records had it, but at least %s around offset %d lack it, so it is null",
-			humanize.Records(int64(f.lacking)), c.Records[i].Offset),
+			phrase.Records(int64(f.lacking)), c.Records[i].Offset),
 		Remedy: "if the producer has renamed it, read both names and rebuild the results that use it",
 	})
 }

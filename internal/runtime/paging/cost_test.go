@@ -46,7 +46,7 @@ func (l *liveShard) run(now int64, timers map[string]int64) map[string][]byte {
 	l.store.writes = map[string][]byte{}
 	s := &l.shard
 	defer s.Close()
-	l.check(s.Begin(l.tb.Context(), Batch{Txid: l.txid, Committed: l.txid - 1, Now: now, Adds: true}, l.state, 0, &l.store))
+	l.check(s.Begin(l.tb.Context(), Batch{Txid: l.txid, Committed: l.txid - 1, Now: now}, l.state, 0, &l.store))
 	for s.Peek() != nil {
 		e := s.Next()
 		if _, changes := timers[string(e.Key)]; changes || e.Wake <= now {
@@ -177,7 +177,7 @@ func TestAMissingPageIsReported(t *testing.T) {
 	l.addKeys(0, 1000, 1000, func(int64) int64 { return 1000 })
 	delete(l.store.rows, slices.Max(slices.Collect(maps.Keys(l.store.rows))))
 	l.restart(Config{})
-	err := l.shard.Begin(t.Context(), Batch{Txid: 2, Adds: true}, l.state, 0, &l.store)
+	err := l.shard.Begin(t.Context(), Batch{Txid: 2}, l.state, 0, &l.store)
 	if batch.CodeOf(err) != batch.CodeStoreDamaged || !strings.Contains(err.Error(), "it lists 1000 keys") {
 		t.Error(err)
 	}
@@ -202,7 +202,7 @@ func TestPagesOfAnotherVersionAreNotLoaded(t *testing.T) {
 	stale := &staleHead{memStore: &l.store, head: l.store.rows[string(headKey(0))]}
 	l.addKeys(0, 100, 100, func(int64) int64 { return 2000 })
 	l.restart(Config{})
-	err := l.shard.Begin(t.Context(), Batch{Txid: 3, Adds: true}, l.state, 0, stale)
+	err := l.shard.Begin(t.Context(), Batch{Txid: 3}, l.state, 0, stale)
 	if batch.CodeOf(err) != batch.CodeStoreDamaged || !strings.Contains(err.Error(), "another version") {
 		t.Error(err)
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/mem"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
-	"github.com/tridentd/tridentd/internal/base/stageport"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -32,15 +31,12 @@ const (
 	never = math.MaxInt64
 )
 
-func headKey(shard int) []byte { return index.AppendPart(nil, shard, stageport.PagePart) }
+func headKey(shard int) []byte { return index.AppendPart(nil, shard, index.PagePart) }
 
 func numberedKey(head []byte, number uint64, suffix byte) []byte {
 	key := append(make([]byte, 0, pageKeyBytes), head...)
 	return append(binary.BigEndian.AppendUint64(key, number), suffix)
 }
-
-// IsPageKey reports whether a key is that of a head, a page or a mask.
-func IsPageKey(key []byte) bool { return stageport.IsPageKey(key) }
 
 func corrupt(key []byte, err error) error {
 	return phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "operate",

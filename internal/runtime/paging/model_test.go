@@ -15,6 +15,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/index"
 	"github.com/tridentd/tridentd/internal/base/spill/spilltest"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/test/testenv"
@@ -223,7 +224,7 @@ func (v *shardVersion) check(ctx context.Context) (head, error) {
 	stored := map[string]plain{}
 	var rows []string
 	for key, row := range v.rows {
-		if !IsPageKey([]byte(key)) {
+		if !index.IsPageKey([]byte(key)) {
 			stored[key] = plainOf(row)
 			rows = append(rows, key)
 		}
@@ -296,7 +297,6 @@ type history struct {
 	state *State
 
 	epoch    batch.Epoch
-	adds     bool
 	withRows bool
 	txid     batch.Txid     // of the first version
 	versions []shardVersion // the first has committed
@@ -325,7 +325,7 @@ func (h *history) commit() {
 }
 
 func (h *history) newJob() job {
-	j := job{Batch: Batch{Txid: h.txid + batch.Txid(len(h.versions)), Epoch: h.epoch, Now: h.now, Adds: h.adds}}
+	j := job{Batch: Batch{Txid: h.txid + batch.Txid(len(h.versions)), Epoch: h.epoch, Now: h.now}}
 	if len(h.jobs) > 0 {
 		j.Now = h.jobs[len(h.jobs)-1].Now
 	}
@@ -379,7 +379,7 @@ func (h *history) compute(j job, after int) (shardVersion, bool) {
 func (h *history) checkErased(v shardVersion) {
 	h.seen["erasure"]++
 	for key := range v.rows {
-		if len(key) == pageKeyBytes && key[pageKeyBytes-1] == maskSuffix && IsPageKey([]byte(key)) {
+		if len(key) == pageKeyBytes && key[pageKeyBytes-1] == maskSuffix && index.IsPageKey([]byte(key)) {
 			mask, _ := decodeMask(nil, v.rows[key])
 			entries, _ := decodeEntries(nil, nil, v.rows[key[:pageKeyBytes-1]+"\x01"])
 			for i, e := range entries {
@@ -433,7 +433,7 @@ func (h *history) migrate() {
 	}
 	for key, row := range old.rows {
 		var err error
-		if IsPageKey([]byte(key)) {
+		if index.IsPageKey([]byte(key)) {
 			v.rows[key], err = Rewrite(h.t.Context(), &state.Schema{}, old.Get, []byte(key), row, convert)
 		} else if !isDeleted(key) {
 			p := plainOf(row)
@@ -486,13 +486,7 @@ func TestPagesEqualPlainRows(t *testing.T) {
 				Counted: 1 + rng.IntN(20), DroppedHashBits: []int{0, 24, 29, 32}[rng.IntN(4)],
 			}
 			h.restart()
-			for i := range 400 {
-				h.adds = seed%4 != 0 || i >= 20 // the first batches are those of an earlier release
-				if i == 20 {
-					for len(h.jobs) > 0 {
-						h.commit()
-					}
-				}
+			for range 400 {
 				h.step()
 			}
 		})

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/spill"
-	"github.com/tridentd/tridentd/internal/base/stageport"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -18,8 +17,6 @@ type collector func(add func(spill.Entry)) error
 
 // sortedBytes is the memory in which a reader sorts entries.
 const sortedBytes = 8 << 20
-
-var stores = stageport.Registered[*pebblestate.DB, *pebblestate.Snapshot, pebblestate.Migration, *pebblestate.SpillFile]()
 
 // inKeyOrder yields the entries of a collector by their keys. Most requests stop early, so it first selects as many as
 // fit in memory. Only if the caller goes beyond those does it collect the others again, and sort them on disk.
@@ -84,7 +81,7 @@ func cloned(e spill.Entry) spill.Entry {
 // sortedFrom yields the entries from a key on, and sorts them on disk if there are many.
 func sortedFrom(snap *pebblestate.Snapshot, collect collector, from []byte) iter.Seq2[spill.Entry, error] {
 	return func(yield func(spill.Entry, error) bool) {
-		create := func() (spill.File, error) { return stores.NewFillFile(stores.StoreOf(snap)) }
+		create := func() (spill.File, error) { return pebblestate.NewFillFile(pebblestate.StoreOf(snap)) }
 		pool := spill.NewPool(spill.Limits{Budget: sortedBytes}, 1, create)
 		defer pool.Close()
 		space := pool.NewSpace()

@@ -7,6 +7,7 @@ import (
 	"math"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/index"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -16,7 +17,7 @@ func IsPacked(s *state.Schema, key []byte) bool {
 	if s.Kind != "opaque" {
 		return false
 	}
-	return IsPageKey(key) || bytes.Contains(key, []byte(runsName)) && bytes.HasPrefix(key, runPrefix(s))
+	return index.IsPageKey(key) || bytes.Contains(key, []byte(runsName)) && bytes.HasPrefix(key, runPrefix(s))
 }
 
 // RewriteValue returns the new value of a key, or plan.ErrRowDeleted. The result need only be valid until the next call.
@@ -28,7 +29,7 @@ func Rewrite(ctx context.Context, s *state.Schema, get Getter, key, row []byte, 
 	switch directory := directoryOf(s, key); {
 	case directory != nil:
 		return rewriteRun(ctx, get, directory, key, row, f)
-	case !IsPageKey(key): // a directory
+	case !index.IsPageKey(key): // a directory
 		return row, nil
 	case len(key) == headKeyBytes:
 		return rewriteHead(key, row, f)
@@ -96,4 +97,4 @@ func rewriteEntry(e *Entry, live bool, key []byte, position int, f RewriteValue)
 // isPlaceholder reports whether an entry stands for a key that a migration has deleted. A migration rewrites one row at
 // a time, so it can change neither the mask nor the head. The entry keeps its timer, and gets a key that no operator has.
 // The next batch that reads it removes it.
-func (e *Entry) isPlaceholder() bool { return IsPageKey(e.Key) }
+func (e *Entry) isPlaceholder() bool { return index.IsPageKey(e.Key) }

@@ -15,8 +15,6 @@ type Batch struct {
 	Committed batch.Txid // no batch up to this one is in flight
 	Epoch     batch.Epoch
 	Now       int64 // the operator's clock
-	// Adds is false if the batch must give all keys rows.
-	Adds bool
 	// Erases says that the batch deletes keys on request. It then leaves no earlier value of any key in the shard.
 	Erases bool
 	Space  *spill.Space
@@ -72,9 +70,7 @@ type shardBatch struct {
 // Begin finds the entries of a shard that have deltas, that are due, or that must move.
 func (s *Shard) Begin(ctx context.Context, b Batch, st *State, number int, store Store) error {
 	s.shardBatch = shardBatch{Batch: b, state: st, store: store, number: number, headKey: st.heads[number], otherWake: never}
-	if b.Adds {
-		s.limit = st.limit
-	}
+	s.limit = st.limit
 	s.found.begin(b.Space)
 	if err := s.readHead(ctx); err != nil {
 		return err

@@ -14,14 +14,13 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/atleast"
 	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/base/quota"
+	"github.com/tridentd/tridentd/internal/base/staleness"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/change/plandiff"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -35,14 +34,12 @@ type Answers struct {
 	plan       *plan.Plan
 	stored     *plan.Definition
 	mismatches map[string]plandiff.Mismatch
-	reading    *value.Reading
 
 	outline    *plan.Outline          // see ReadGate.outlineOf
 	visible    func() map[string]bool // see Hides
-	outlived   definition.Outlived
-	incomplete []string      // see plan.Definition.IncompleteViews
-	replicas   []*replicated // the replicated tables of both plan and stored
-	feeders    sync.Map      // the results of feedersOf, by state
+	incomplete []string               // see plan.Definition.IncompleteViews
+	replicas   []*replicated          // the replicated tables of both plan and stored
+	feeders    sync.Map               // the results of feedersOf, by state
 	loaded     atomic.Pointer[completeSince]
 	states     func() map[string]bool // the names of the states of plan
 	totals     func() map[string][]*total
@@ -111,16 +108,13 @@ func (a *Answers) Ask(ctx context.Context, q *plan.Query, args any, snap *pebble
 	}
 	rewound := a.Rewind(snap, q.States...)
 	snap = rewound.Snapshot
-	if err := cmp.Or(a.CheckReadable(ctx, snap, q.States...), atleast.Check(ctx, snap.Txid())); err != nil {
+	if err := cmp.Or(a.CheckReadable(ctx, snap, q.States...), staleness.CheckAtLeast(ctx, snap.Txid())); err != nil {
 		return nil, err
 	}
 	r := &answering{
 		ctx: ctx, q: q, answer: &Answer{Txid: snap.Txid(), Query: q, Notices: rewound.Notices},
 		b:       &batch.Batch{Txid: snap.Txid(), Time: clock},
 		readers: map[string]state.Reader{}, snap: snap, memory: quota.Open(ctx),
-	}
-	if a.plan.Choices.InitialSemantics {
-		r.legacy = plan.LegacyOf(txstate.SemanticsInitial)
 	}
 	if r.tables, err = a.tablesOf(ctx, q.Tables, snap); err != nil {
 		return nil, err
@@ -184,8 +178,6 @@ type answering struct {
 	answer  *Answer
 	memory  quota.Account // held until the request ends
 	read    int           // the bytes of stored rows
-
-	legacy plan.Legacy // decides how the keys of the states are encoded
 }
 
 // snapshotReader reads one state for a call, and waits for the memory that the rows are likely to take.
@@ -245,7 +237,6 @@ func (r *answering) context(shard int) *plan.TaskContext {
 	return &plan.TaskContext{
 		Batch: r.b, Partition: batch.Partition{Source: r.q.Name}, Shard: shard, OnBad: plan.Stop, Careful: true,
 		Statics: r.tables, EventTime: txstate.NoTime, Out: r.out, Persist: make([]any, 1), State: r.state,
-		Legacy: r.legacy,
 	}
 }
 

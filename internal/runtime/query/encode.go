@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
@@ -24,7 +24,7 @@ import (
 type Encoder struct {
 	schema state.Schema
 	zero   []byte // the cells of a value without records
-	shown  []agg.Shown
+	shown  []aggcell.Shown
 	wanted map[string]bool
 }
 
@@ -39,10 +39,10 @@ func NewEncoder(s state.Schema, zero func() []byte) (*Encoder, error) {
 		return nil, phrase.Errorf("%s has windows: its rows do not show which have closed and been emitted", phrase.State(s.Name))
 	case s.Kind == "aggregate":
 		e.zero = zero()
-		if err := agg.Restatable(e.zero, s.Values); err != nil {
+		if err := aggcell.Restatable(e.zero, s.Values); err != nil {
 			return nil, phrase.Errorf("%s: %w", phrase.State(s.Name), err)
 		}
-		e.shown = make([]agg.Shown, len(s.Values))
+		e.shown = make([]aggcell.Shown, len(s.Values))
 	}
 	for _, c := range Columns(s) {
 		e.wanted[c.Name] = true
@@ -85,7 +85,7 @@ func (e *Encoder) Row(fields map[string]json.RawMessage) (key, val []byte, err e
 			return nil, nil, err
 		}
 	}
-	val, err = agg.Restate(nil, e.zero, e.schema.Values, e.shown)
+	val, err = aggcell.Restate(nil, e.zero, e.schema.Values, e.shown)
 	return key, val, err
 }
 
@@ -101,7 +101,7 @@ func (e *Encoder) field(fields map[string]json.RawMessage, c state.Column) (valu
 	return v, nil
 }
 
-func (e *Encoder) aggregate(fields map[string]json.RawMessage, c state.Column) (agg.Shown, error) {
+func (e *Encoder) aggregate(fields map[string]json.RawMessage, c state.Column) (aggcell.Shown, error) {
 	if c.Agg == "avg" {
 		var parts struct {
 			Sum   json.RawMessage `json:"sum"`
@@ -113,14 +113,14 @@ func (e *Encoder) aggregate(fields map[string]json.RawMessage, c state.Column) (
 				v, err = FromJSON("decimal", parts.Sum)
 			}
 			if err != nil {
-				return agg.Shown{}, fmt.Errorf("column %s: %w", c.Name, err)
+				return aggcell.Shown{}, fmt.Errorf("column %s: %w", c.Name, err)
 			}
-			return agg.Shown{Parts: &agg.Parts{Sum: v, Count: *parts.Count}}, nil
+			return aggcell.Shown{Parts: &aggcell.Parts{Sum: v, Count: *parts.Count}}, nil
 		}
 		c.Type = "any"
 	}
 	v, err := e.field(fields, c)
-	return agg.Shown{Value: v}, err
+	return aggcell.Shown{Value: v}, err
 }
 
 // FromJSON parses a value of the given column type from JSON, in the format that queries return. It also accepts

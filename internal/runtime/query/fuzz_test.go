@@ -34,7 +34,7 @@ func FuzzRow(f *testing.F) {
 	f.Add("aggregate", value.AppendKey(nil, value.IntOf(-1)), []byte{1, 0, 0})
 	f.Add("opaque", value.AppendKey(nil, value.NullValue()), []byte{})
 	seven, unfit := value.AppendBinary(nil, value.IntOf(7)), value.AppendBinaryUnfit(nil, []byte("20266-01-01"))
-	const count, minimum = "\x01\x02", "\x06" // a whole cell of package agg, and the tag of another
+	const count, minimum = "\x01\x02", "\x06" // a whole cell of package aggcell, and the tag of another
 	for _, kind := range []string{"rows", "aggregate", "opaque"} {
 		f.Add(kind, value.AppendKeyUnfit(nil, nil), slices.Concat(seven, seven))
 		for _, val := range [][]byte{

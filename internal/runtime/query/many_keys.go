@@ -5,7 +5,6 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/tridentd/tridentd/internal/base/stageport"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -14,9 +13,9 @@ import (
 // GetMany iterates over the rows with the given keys, in the order of keys. It skips keys that have no row.
 func GetMany(ctx context.Context, snap *pebblestate.Snapshot, name string, keys [][]byte) iter.Seq2[pebblestate.Row, error] {
 	if pebblestate.InSlots(snap, name) {
-		read := stageport.SlotRead{State: name, Shard: pebblestate.AllShards, Access: stageport.Points}
+		read := pebblestate.SlotRead{State: name, Shard: pebblestate.AllShards, Access: pebblestate.Points}
 		for _, key := range keys {
-			read.Ranges = append(read.Ranges, stageport.Range{From: key})
+			read.Ranges = append(read.Ranges, pebblestate.Range{From: key})
 		}
 		return ReadSlots(ctx, snap, read)
 	}
@@ -50,9 +49,9 @@ func ScanMany(ctx context.Context, snap *pebblestate.Snapshot, name string, span
 }
 
 // ReadSlots iterates over some rows of a state that is pebblestate.InSlots.
-func ReadSlots(ctx context.Context, snap *pebblestate.Snapshot, read stageport.SlotRead) iter.Seq2[pebblestate.Row, error] {
+func ReadSlots(ctx context.Context, snap *pebblestate.Snapshot, read pebblestate.SlotRead) iter.Seq2[pebblestate.Row, error] {
 	return func(yield func(pebblestate.Row, error) bool) {
-		err := storePort.ReadSlots(ctx, snap, read, func(key, val []byte) bool {
+		err := pebblestate.ReadSlots(ctx, snap, read, func(key, val []byte) bool {
 			return yield(pebblestate.Row{Key: key, Value: val}, nil)
 		})
 		if err != nil {
@@ -62,10 +61,10 @@ func ReadSlots(ctx context.Context, snap *pebblestate.Snapshot, read stageport.S
 }
 
 // SlotReadOf returns the read of some spans of a state, forward and in all shards.
-func SlotReadOf(name string, spans []Span) stageport.SlotRead {
-	read := stageport.SlotRead{State: name, Shard: pebblestate.AllShards, Ranges: make([]stageport.Range, len(spans))}
+func SlotReadOf(name string, spans []Span) pebblestate.SlotRead {
+	read := pebblestate.SlotRead{State: name, Shard: pebblestate.AllShards, Ranges: make([]pebblestate.Range, len(spans))}
 	for i, span := range spans {
-		read.Ranges[i] = stageport.Range(span)
+		read.Ranges[i] = pebblestate.Range(span)
 	}
 	return read
 }
@@ -76,7 +75,7 @@ func (t *Table) ScanSpans(ctx context.Context, spans []Span) iter.Seq2[pebblesta
 	case len(spans) > 1 && t.Stream == nil && t.Schema.Kind != "opaque" && t.BatchesSpans(): // an opaque state may have pages
 		read := SlotReadOf(t.Schema.Name, spans)
 		if !slices.ContainsFunc(spans, func(s Span) bool { return !t.isOneRow(s) }) {
-			read.Access = stageport.Points
+			read.Access = pebblestate.Points
 		}
 		return ReadSlots(ctx, t.snap, read)
 	case len(spans) > 0 && t.Stream != nil && t.BatchesSpans():

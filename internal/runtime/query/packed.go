@@ -26,7 +26,7 @@ func CheckListable(ctx context.Context, snap *pebblestate.Snapshot, s state.Sche
 	if s.Kind != "opaque" {
 		return nil
 	}
-	roles, err := rolesIn(storeOf(snap), s)
+	roles, err := rolesIn(pebblestate.StoreOf(snap), s)
 	if err != nil || !slices.Contains(indexedRoles, roles[s.Name].Role) {
 		return err
 	}
@@ -48,7 +48,7 @@ func CheckListable(ctx context.Context, snap *pebblestate.Snapshot, s state.Sche
 			if err != nil {
 				return err
 			}
-			if !paging.IsPageKey(row.Key) {
+			if !index.IsPageKey(row.Key) {
 				return errUnlistable(s)
 			}
 			break // pages are the last part
@@ -92,7 +92,7 @@ func (t *Table) mayHavePages() (bool, error) {
 	if t.Schema.Kind != "opaque" || t.Stream != nil || t.SQL != nil {
 		return false, nil
 	}
-	roles, err := rolesIn(storeOf(t.snap), t.Schema)
+	roles, err := rolesIn(pebblestate.StoreOf(t.snap), t.Schema)
 	return slices.Contains(pagedRoles, roles[t.Schema.Name].Role), err
 }
 

@@ -9,8 +9,8 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
@@ -123,7 +123,7 @@ func decode(row []value.Value, s state.Schema, key, val []byte, used []bool) ([]
 	}
 	switch s.Kind {
 	case "aggregate":
-		return agg.Results(row, val)
+		return aggcell.Results(row, val)
 	case "opaque":
 		return append(row, value.BytesOf(ttl.Shown(s, val))), nil
 	}

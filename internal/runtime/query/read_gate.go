@@ -6,8 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/tridentd/tridentd/internal/change/definition"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -74,18 +74,13 @@ func (g *ReadGate) At(snap *pebblestate.Snapshot) (*Answers, error) {
 	if err != nil {
 		return nil, err
 	}
-	outlived, err := definition.OutlivedAt(context.Background(), snap, v.Plan)
-	if err != nil {
-		return nil, err
-	}
 	incomplete, err := definition.IncompleteAt(snap, v.Plan)
 	if err != nil {
 		return nil, err
 	}
 	a := g.own
-	if v.Plan != g.plan || v.Stored != nil || len(outlived)+len(incomplete) > 0 {
+	if v.Plan != g.plan || v.Stored != nil || len(incomplete) > 0 {
 		a = g.answersOf(v)
-		a.outlived = outlived
 		a.incomplete = incomplete
 	}
 	g.latest.Store(&[2]opened{{layout, a}, g.latest.Load()[0]})
@@ -115,7 +110,6 @@ func (g *ReadGate) answersOf(v definition.Version) *Answers {
 	if a.plan == nil {
 		a.plan = new(plan.Plan)
 	}
-	a.reading = cmp.Or(a.plan.Reading, v.Reading)
 	a.outline = g.outlineOf(a.plan)
 	a.visible = sync.OnceValue(func() map[string]bool { return visibleIn(a.outline) })
 	a.replicas = append(plannedReplicas(a.plan), storedReplicas(a.stored)...)

@@ -6,10 +6,9 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/change/plandiff"
 	"github.com/tridentd/tridentd/internal/op/failing"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/runaway"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -20,9 +19,6 @@ import (
 // suspended, that no row fails, and that their totals have rows. Every way of reading results calls it, on the snapshot
 // that it reads.
 func (a *Answers) CheckReadable(ctx context.Context, snap *pebblestate.Snapshot, states ...string) error {
-	if err := a.outlived.Check(states); err != nil {
-		return err
-	}
 	if err := a.checkVersion(plandiff.AsStored, states); err != nil {
 		return err
 	}
@@ -98,9 +94,6 @@ func (a *Answers) GoTypes(name string) plan.StoredTypes {
 	}
 	return types
 }
-
-// Reading returns the reading with which to decode the store's Go values. It may be nil.
-func (a *Answers) Reading() *value.Reading { return a.reading }
 
 // Failure returns the error of a view that has a failing row, or nil. It has batch.CodeViewFailed, and wraps a
 // *failing.Error.

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/tridentd/tridentd/internal/change/definition"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
 )
 
 // replicated is a table that is copied from a database. Its load state says whether it is complete.

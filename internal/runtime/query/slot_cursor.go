@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/index"
-	"github.com/tridentd/tridentd/internal/base/stageport"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -85,8 +84,8 @@ func (c *slotCursor) loadBefore(shard int, to []byte) error {
 	c.from = nil
 	c.rows = nil
 	c.complete = false
-	keys := []stageport.Range{{From: index.AppendPart(nil, shard, 0), To: to}}
-	read := stageport.SlotRead{State: c.name, Shard: shard, Access: stageport.Backward, Ranges: keys}
+	keys := []pebblestate.Range{{From: index.AppendPart(nil, shard, 0), To: to}}
+	read := pebblestate.SlotRead{State: c.name, Shard: shard, Access: pebblestate.Backward, Ranges: keys}
 	size := 0
 	for row, err := range ReadSlots(c.ctx, c.snap, read) {
 		if err != nil {

@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/internal/base/index"
-	"github.com/tridentd/tridentd/internal/base/stageport"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -34,8 +33,8 @@ func (s *listedSlots) Scan(_ context.Context, _ pebblestate.Point, _ string, _ i
 	}
 }
 
-func (s *listedSlots) ReadRanges(_ context.Context, _ pebblestate.Point, read stageport.SlotRead, yield func(pebblestate.Row) bool) error {
-	if read.Access != stageport.Backward {
+func (s *listedSlots) ReadRanges(_ context.Context, _ pebblestate.Point, read pebblestate.SlotRead, yield func(pebblestate.Row) bool) error {
+	if read.Access != pebblestate.Backward {
 		return errors.ErrUnsupported
 	}
 	s.reads++

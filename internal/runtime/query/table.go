@@ -8,12 +8,12 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/atleast"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/relname"
+	"github.com/tridentd/tridentd/internal/base/staleness"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/change/plandiff"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -71,7 +71,7 @@ func (a *Answers) Tables(snap *pebblestate.Snapshot) (all []*Table, _ error) {
 			t.snap = snap
 			t.answers = a
 			t.SQL = a.plan.SQLColumns[name]
-			t.store = storeOf(snap)
+			t.store = pebblestate.StoreOf(snap)
 			t.Indexes = a.usableIndexes(snap, name)
 			all = append(all, &t)
 			seen[name] = true
@@ -182,10 +182,8 @@ func (t *Table) At(snap *pebblestate.Snapshot) Table {
 	return moved
 }
 
-// HoldsSQLValues reports whether t is a table or a view in SQL whose stored values have been converted to their types.
-func (t *Table) HoldsSQLValues() bool {
-	return t.SQL != nil && !slices.Contains(t.answers.plan.Choices.Outdated, plan.OutdatedSource(t.Schema.Name))
-}
+// HoldsSQLValues reports whether t is a table or a view in SQL, whose stored values have been converted to their types.
+func (t *Table) HoldsSQLValues() bool { return t.SQL != nil }
 
 // IsSource reports whether t holds the rows of a source, as a table in SQL does.
 func (t *Table) IsSource() bool {
@@ -206,7 +204,7 @@ func (t *Table) CheckAtLeast(ctx context.Context) error {
 	if t.notices == nil {
 		return nil
 	}
-	return atleast.Check(ctx, t.Txid())
+	return staleness.CheckAtLeast(ctx, t.Txid())
 }
 
 // Write writes the rows that Rows would select to w, but for the timers of an updater one row for each timer. It

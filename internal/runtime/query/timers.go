@@ -28,7 +28,7 @@ func (t *Table) holdsTimers() (bool, error) {
 	if t.Schema.Kind != "opaque" {
 		return false, nil
 	}
-	roles, err := rolesIn(storeOf(t.snap), t.Schema)
+	roles, err := rolesIn(pebblestate.StoreOf(t.snap), t.Schema)
 	return roles.Is(t.Schema.Name, plan.RoleTimers), err
 }
 

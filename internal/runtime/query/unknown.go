@@ -34,7 +34,7 @@ func (a *Answers) unknown(snap *pebblestate.Snapshot, name string, have []state.
 	if a.outline != nil {
 		msg, remedy = a.unknownInSQL(name, len(have) > 0)
 	} else {
-		roles, err := rolesIn(storeOf(snap), have...)
+		roles, err := rolesIn(pebblestate.StoreOf(snap), have...)
 		if err != nil {
 			return err
 		}

@@ -14,10 +14,10 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/change/migrate"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
-	"github.com/tridentd/tridentd/internal/runtime/migrate"
 )
 
 // How often the loop compares the versions when nothing wakes it. That does no I/O.

@@ -9,9 +9,9 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/verify"
+	"github.com/tridentd/tridentd/internal/upgrade"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -21,13 +21,24 @@ const changedOrImpure = "has changed or isn't pure (a clock, a random number, ma
 
 // causes returns likely reasons why a batch produced a different result.
 func (r *run) causes(ctx context.Context, d *verify.Difference) []string {
+	e := r.entry(ctx, d.Txid)
+	if e != nil && upgrade.IsEarlier(e.Semantics) {
+		return append(r.earlierDifference(), recordedEarlier("the batch", e.Semantics))
+	}
+	if len(r.outline.earlier) > 0 { // they may have left other rows than the replay has, in states that no digest covers
+		all := append(r.earlierDifference(), recordedEarlier("batches before it", r.outline.earlier...))
+		if e != nil {
+			all = append(all, r.changesSince(e, "the batch")...)
+		}
+		return all
+	}
 	const byHand = "the store was changed by hand, or by a damaged disk"
 	isComputed := func(k verify.KeyDifference) bool { return k.Got != nil && k.Got.Op == state.Set }
 	if d.Kept && !slices.ContainsFunc(d.Keys, isComputed) {
 		return []string{"the kept changes differ from what was written: " + byHand}
 	}
 	all := r.earlierDifference()
-	if e := r.entry(ctx, d.Txid); e != nil {
+	if e != nil {
 		all = append(all, r.changesSince(e, "the batch")...)
 	}
 	switch {
@@ -39,11 +50,24 @@ func (r *run) causes(ctx context.Context, d *verify.Difference) []string {
 	return all
 }
 
+// recordedEarlier is the cause of a difference in or after batches of the given semantics versions.
+func recordedEarlier(batches string, versions ...txstate.Semantics) string {
+	numbers := make([]string, len(versions))
+	for i, v := range versions {
+		numbers[i] = fmt.Sprint(uint32(v))
+	}
+	return fmt.Sprintf("an earlier release recorded %s (semantics version %s), and a replay uses this release's rules, "+
+		"which correct some results (see docs/internals/format.md)", batches, strings.Join(numbers, ", "))
+}
+
 // finalCauses returns likely reasons why a part of the store differs although all batches match their entries.
 // undigested is the reason if no digest covers that part, and otherwise empty.
 func (r *run) finalCauses(ctx context.Context, part, undigested string) []string {
 	if r.before != nil {
 		return r.earlierDifference()
+	}
+	if len(r.outline.earlier) > 0 {
+		return []string{recordedEarlier("batches of the replay", r.outline.earlier...)}
 	}
 	if undigested == "" {
 		return []string{"all batches match, so " + part + " changed outside a batch (disk corruption or a manual edit)"}
@@ -67,10 +91,6 @@ func (r *run) earlierDifference() []string {
 
 // changesSince lists how the program differs from the one that computed an entry, which the texts call name.
 func (r *run) changesSince(e *txstate.Entry, name string) (all []string) {
-	if corrections := definition.CorrectionsFor(r.plan, e); len(corrections) > 0 {
-		all = append(all, fmt.Sprintf("%s was recorded under semantics version %d, and this release corrects "+
-			"results that it may have (%s: see docs/internals/format.md)", name, e.Semantics, strings.Join(corrections, ", ")))
-	}
 	if e.Plan != r.plan.Sum() {
 		all = append(all, "the pipeline's definition has changed since")
 	}

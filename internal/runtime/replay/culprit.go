@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/tridentd/tridentd/internal/runtime/verify/purity"
+	"github.com/tridentd/tridentd/internal/upgrade"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -12,6 +13,9 @@ import (
 // such as the date. If the batch matches its entry after all, it commits in db.
 func (r *run) findFunction(ctx context.Context, db *pebblestate.DB, d *Different) {
 	if r.plan.Probes == nil {
+		return
+	}
+	if e := r.entry(ctx, d.Txid); e != nil && upgrade.IsEarlier(e.Semantics) {
 		return
 	}
 	var calls purity.Comparer

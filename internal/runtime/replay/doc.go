@@ -3,5 +3,5 @@
 // show what batches have read and written.
 //
 // The public package replay wraps these functions for an engine.Pipeline, and documents them for users. The types that
-// it converts or exposes are part of the released API.
+// it converts or exposes are supported API.
 package replay

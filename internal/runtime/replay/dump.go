@@ -8,12 +8,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/scratch"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/change/plandiff"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -312,7 +312,7 @@ func decodeWrite(ctx context.Context, s state.Schema, known bool, w *state.Write
 	case state.Merge:
 		d.Op = "add"
 		var change []byte
-		if change, err = agg.Folded(w.Value); err == nil {
+		if change, err = aggcell.Folded(w.Value); err == nil {
 			d.Change, err = values(change)
 		}
 	case state.Delete:

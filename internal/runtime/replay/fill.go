@@ -10,10 +10,9 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/sorting"
+	"github.com/tridentd/tridentd/internal/change/plandiff"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/plandiff"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
-	"github.com/tridentd/tridentd/internal/runtime/paging"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
@@ -56,9 +55,6 @@ type Filler struct {
 	how  Filling
 	done batch.Txid // the last entry that has been rerun
 }
-
-// OmitPages gives all keys rows of their own. Call it before the first round.
-func (f *Filler) OmitPages() { f.r.memory.Pages.IndexBytes = paging.NoIndex }
 
 // Scope names the sources that a fill does not read as the ledger says.
 type Scope struct {

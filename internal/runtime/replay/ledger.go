@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/upgrade"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -24,6 +26,8 @@ type outline struct {
 
 	deployments []batch.Txid // the first txid of each series of entries that one program has computed
 	program     program      // of the last entry
+	// earlier has the semantics versions of the batches that earlier releases have recorded.
+	earlier []txstate.Semantics
 }
 
 // program identifies what has computed an entry.
@@ -43,6 +47,9 @@ func (o *outline) take(e *txstate.Entry, from batch.Txid) {
 	if p := (program{e.Build, e.Plan, e.Semantics}); p != o.program {
 		o.program = p
 		o.deployments = append(o.deployments, e.Txid)
+	}
+	if upgrade.IsEarlier(e.Semantics) && !e.Reset && !slices.Contains(o.earlier, e.Semantics) {
+		o.earlier = append(o.earlier, e.Semantics)
 	}
 	o.chain = e.Chain
 	if e.Txid >= from {

@@ -10,9 +10,10 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/change/definition"
+	"github.com/tridentd/tridentd/internal/change/plandiff"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/plandiff"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
+	"github.com/tridentd/tridentd/internal/upgrade"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -51,6 +52,11 @@ func (r *run) stretch(ctx context.Context, to batch.Txid, open bool) (stretch, e
 	var barrier, since *txstate.Entry // the last migration or other plan's batch: before e, and before the stretch
 	var until *txstate.Entry
 	found := false
+	stored, _, err := r.o.Store.Plan(ctx)
+	if err != nil {
+		return s, err
+	}
+	latest, _ := r.definition(ctx, stored.Sum)
 	for e, err := range r.o.Store.Store().Entries(ctx, 1, to) {
 		if err != nil {
 			return s, err
@@ -59,7 +65,7 @@ func (r *run) stretch(ctx context.Context, to batch.Txid, open bool) (stretch, e
 			s.held, begin = e.Txid, e.Txid
 		}
 		follows := found && s.last == e.Txid-1
-		switch reproduces := r.reproduces(ctx, e.Plan); {
+		switch reproduces := e.Txid > latest.UpgradedAt && r.reproduces(ctx, e.Plan); {
 		case len(e.Migrated) > 0 && reproduces:
 			begin, barrier = e.Txid+1, &e
 			found = true
@@ -85,10 +91,6 @@ func (r *run) stretch(ctx context.Context, to batch.Txid, open bool) (stretch, e
 				until = &e
 			}
 		}
-	}
-	stored, _, err := r.o.Store.Plan(ctx)
-	if err != nil {
-		return s, err
 	}
 	switch {
 	case !found && barrier == nil: // nothing but resets
@@ -189,7 +191,12 @@ func (r *run) otherPlanError(ctx context.Context, e *txstate.Entry, what string)
 	if all := r.differences(ctx, e.Plan); len(all) > 0 {
 		what += ": " + strings.Join(all, "; ")
 	}
-	err := batch.NewError(batch.Permanent, batch.CodePlanChanged, "replay", errors.New(what), "replay it with the pipeline as it was then")
+	remedy := "replay it with the pipeline as it was then"
+	if upgrade.IsEarlier(e.Semantics) {
+		remedy = "an earlier release recorded it, and may have planned the same pipeline differently: " +
+			"replay it with the release and the pipeline as they were then"
+	}
+	err := batch.NewError(batch.Permanent, batch.CodePlanChanged, "replay", errors.New(what), remedy)
 	err.Txid = e.Txid
 	return err
 }

@@ -17,10 +17,9 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/scratch"
+	"github.com/tridentd/tridentd/internal/change/definition"
 	"github.com/tridentd/tridentd/internal/client/archive"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/compute"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/verify"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -72,7 +71,6 @@ type Report struct {
 	Took           time.Duration
 	States         bool
 	Kept           int64
-	Reworded       int64
 	Adopted        int64
 	KeptOutputs    int64
 	LastKeptOutput batch.Txid
@@ -125,7 +123,7 @@ func newRun(p *plan.Plan, o Options) *run {
 
 // followStore switches to the plan that continues the store, which may keep the meaning of an earlier release.
 func (r *run) followStore(ctx context.Context) (err error) {
-	if r.plan, err = definition.ReplayPlanOn(ctx, r.o.Store, r.plan); err == nil {
+	if r.plan, err = definition.PlanOn(ctx, r.o.Store, r.plan, hclog.NewNullLogger()); err == nil {
 		r.sum = r.plan.Sum()
 	}
 	return err
@@ -163,7 +161,6 @@ type run struct {
 	storeHead txstate.Snapshot // the committed position of o.Store
 	before    *Different       // the first difference before o.From
 	kept      atomic.Int64     // batches whose kept changes were compared
-	reworded  int64            // see Report.Reworded
 	adopted   int64            // see Report.Adopted
 }
 
@@ -266,7 +263,6 @@ func (r *run) verify(ctx context.Context) (rep Report, err error) {
 	before, err := r.drive(ctx, db, r.base+1, r.o.To, r.o.From)
 	rep.Took = time.Since(began) // clock: for the report only
 	rep.Kept = r.kept.Load()
-	rep.Reworded = r.reworded
 	rep.Adopted = r.adopted
 	rep.KeptOutputs = r.outline.keptOutputs
 	rep.LastKeptOutput = r.outline.lastKeptOutput
@@ -349,38 +345,13 @@ func (r *run) failed(ctx context.Context, err error) error {
 // from its recording is an error if its txid is at least from. The first difference below that txid is returned as
 // before.
 func (r *run) drive(ctx context.Context, db *pebblestate.DB, first, last, from batch.Txid) (before *verify.Difference, err error) {
-	cfg := exec.Config{
-		Plan: r.plan, DB: db, Shards: db.Shards(), Logger: r.o.Logger, Procs: cmp.Or(r.o.Procs, 2*runtime.GOMAXPROCS(0)),
-		Build: exec.Build(), PlanSum: r.sum, Now: time.Now, // clock: no result depends on it
-		Hooks:     exec.Hooks{OnWrites: r.wrote, OnCommit: r.o.Committed},
-		Overrides: exec.Overrides{Sources: r.open, Mark: r.hasJoined, Tables: r.table, Clocks: r.clocks},
-	}
-	if r.pace != nil {
-		cfg.Overrides.Watermark = r.pace.watermark
-	}
-	if r.input == nil { // other batches need other answers
-		cfg.Overrides.Answers = r.o.Store
-	}
-	r.memory.Bound(&cfg)
-	x := exec.New(cfg)
-	defer func() {
-		closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
-		defer cancel()
-		err = errors.Join(err, x.Close(closing))
-	}()
+	x := exec.New(r.config(db))
+	defer func() { err = errors.Join(err, closeExecutor(ctx, x)) }()
 	if _, err := x.Open(ctx); err != nil {
 		return nil, err
 	}
 	entries, n := r.entries(ctx, first, last), int64(last+1-first)
 	o := exec.DriveOptions{Pending: r.o.Pending, Together: batchesPerWrite, From: from, Kept: r.changes}
-	if o.Rejected, err = r.o.Store.State(compute.RejectedState); err != nil {
-		return nil, err
-	}
-	o.Reworded = func(txid batch.Txid) {
-		if txid >= from {
-			r.reworded++
-		}
-	}
 	o.Adopted = func(txid batch.Txid) {
 		if txid >= from {
 			r.adopted++
@@ -399,6 +370,30 @@ func (r *run) drive(ctx context.Context, db *pebblestate.DB, first, last, from b
 		r.o.Begins(n)
 	}
 	return x.DriveWith(ctx, entries, o)
+}
+
+// config returns the configuration of an executor that computes the recorded batches in db.
+func (r *run) config(db *pebblestate.DB) exec.Config {
+	cfg := exec.Config{
+		Plan: r.plan, DB: db, Shards: db.Shards(), Logger: r.o.Logger, Procs: cmp.Or(r.o.Procs, 2*runtime.GOMAXPROCS(0)),
+		Build: exec.Build(), PlanSum: r.sum, Now: time.Now, // clock: no result depends on it
+		Hooks:     exec.Hooks{OnWrites: r.wrote, OnCommit: r.o.Committed},
+		Overrides: exec.Overrides{Sources: r.open, Mark: r.hasJoined, Tables: r.table, Clocks: r.clocks},
+	}
+	if r.pace != nil {
+		cfg.Overrides.Watermark = r.pace.watermark
+	}
+	if r.input == nil { // other batches need other answers
+		cfg.Overrides.Answers = r.o.Store
+	}
+	r.memory.Bound(&cfg)
+	return cfg
+}
+
+func closeExecutor(ctx context.Context, x *exec.Executor) error {
+	closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
+	defer cancel()
+	return x.Close(closing)
 }
 
 // changes returns the write sets that the store has kept for a batch, and counts them for the report.

@@ -9,17 +9,17 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/change/definition"
 	"github.com/tridentd/tridentd/internal/op/failing"
 	"github.com/tridentd/tridentd/internal/op/updating"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
-	"github.com/tridentd/tridentd/internal/runtime/convert"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/verify"
+	"github.com/tridentd/tridentd/internal/upgrade/convert"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 )
@@ -55,8 +55,8 @@ func (r *run) differentKeys(ctx context.Context, db *pebblestate.DB) (keys []Key
 	if was.BeganEarlier() {
 		reformed = convert.Reformed(r.plan)
 	}
-	if first := r.entry(ctx, r.base+1); first != nil {
-		maps.Copy(reformed, convert.Rearranged(first, r.plan))
+	if len(r.outline.earlier) > 0 { // each release may choose other layouts, which all later ones can read
+		maps.Copy(reformed, compute.PrivateStates(r.plan))
 	}
 	holds := definition.Holds(stored)
 	for _, c := range r.plan.Copies {
@@ -302,7 +302,7 @@ func writeText(s state.Schema, window bool, w *state.Write) string {
 	}
 	value, cells := fmt.Sprintf("bytes %x", w.Value), w.Value
 	if w.Op == state.Merge {
-		cells, _ = agg.Folded(cells) // a malformed operand is shown as bytes
+		cells, _ = aggcell.Folded(cells) // a malformed operand is shown as bytes
 	}
 	cols := query.Columns(s)
 	if row, err := query.Decode(nil, s, w.Key, cells); err == nil && s.Kind != "" && len(row) == len(cols) {

@@ -74,7 +74,6 @@ func (r *run) restartAfter(ctx context.Context, txid batch.Txid, bases []pebbles
 	r.tables = nil
 	r.before = nil
 	r.begun = 0
-	r.reworded = 0
 	r.adopted = 0
 	r.kept.Store(0)
 	for _, b := range slices.Backward(bases) {

@@ -5,7 +5,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -74,9 +74,9 @@ func (r *tracedRow) apply(w rowWrite) (err error) {
 	case w.write.Op == state.Delete:
 		r.value = nil
 	case w.write.Op == state.Merge && r.value != nil:
-		r.value, err = agg.Merge(nil, r.value, w.write.Value)
+		r.value, err = aggcell.Merge(nil, r.value, w.write.Value)
 	case w.write.Op == state.Merge:
-		r.value, err = agg.Folded(w.write.Value)
+		r.value, err = aggcell.Folded(w.write.Value)
 	default:
 		r.value = w.write.Value
 	}

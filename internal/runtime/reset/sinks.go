@@ -26,5 +26,5 @@ func RecordSinks(ctx context.Context, p *plan.Plan, db *pebblestate.DB, sinks []
 	record.ResetSinks = append(record.ResetSinks, sinks...)
 	slices.Sort(record.ResetSinks)
 	record.ResetSinks = slices.Compact(record.ResetSinks)
-	return record.Txid, db.ReplaceRecorded(ctx, record)
+	return record.Txid, pebblestate.ReplaceRecorded(ctx, db, record)
 }

@@ -12,8 +12,8 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/coordinator"
-	"github.com/tridentd/tridentd/internal/runtime/cluster"
-	"github.com/tridentd/tridentd/internal/runtime/cluster/slotdir"
+	"github.com/tridentd/tridentd/internal/cluster"
+	"github.com/tridentd/tridentd/internal/cluster/slotdir"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
@@ -84,7 +84,7 @@ func (m *membership) opened(err error) {
 }
 
 // Hanging returns an error while the run is a worker of a cluster that hangs. It does no I/O.
-func Hanging(s *Supervisor) error {
+func (s *Supervisor) Hanging() error {
 	if s.member == nil {
 		return nil
 	}
@@ -93,7 +93,7 @@ func Hanging(s *Supervisor) error {
 
 // FetchBases gives a worker of a cluster the master's base snapshots, so that replays through it cover the same batches.
 // It only logs a failure, because most readers of the store need no base.
-func FetchBases(ctx context.Context, s *Supervisor) {
+func (s *Supervisor) FetchBases(ctx context.Context) {
 	if db := s.store.follower(); s.member != nil && db != nil {
 		if err := s.member.FetchBases(ctx, db); err != nil && ctx.Err() == nil {
 			s.log.Warn("the master's base snapshots could not be copied, so a replay may have no beginning", "error", err)
@@ -204,7 +204,7 @@ func (s *Supervisor) PauseMaster(ctx context.Context, paused bool) error {
 type Reporter func(ctx context.Context, about string) ([]byte, error)
 
 // ServeReports makes r answer the other workers whenever the run is the master of a cluster.
-func ServeReports(s *Supervisor, r Reporter) {
+func (s *Supervisor) ServeReports(r Reporter) {
 	if s.member != nil {
 		s.member.reports.Store(&r)
 	}
@@ -221,7 +221,7 @@ func (m *membership) report(ctx context.Context, about string) ([]byte, error) {
 }
 
 // MasterSummary returns the last summary of a master in another process, or nil if there is none. It does no I/O.
-func MasterSummary(s *Supervisor) []byte {
+func (s *Supervisor) MasterSummary() []byte {
 	if s.member == nil {
 		return nil
 	}
@@ -229,7 +229,7 @@ func MasterSummary(s *Supervisor) []byte {
 }
 
 // AskMaster returns a report of the master. The pipeline must have a cluster.
-func AskMaster(ctx context.Context, s *Supervisor, about string) ([]byte, error) {
+func (s *Supervisor) AskMaster(ctx context.Context, about string) ([]byte, error) {
 	return s.member.AskMaster(ctx, about)
 }
 

@@ -5,19 +5,18 @@ import (
 	"errors"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/stageport"
-	"github.com/tridentd/tridentd/internal/runtime/cluster"
-	"github.com/tridentd/tridentd/internal/runtime/decide"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
-	"github.com/tridentd/tridentd/internal/runtime/migrate"
+	"github.com/tridentd/tridentd/internal/change/decide"
+	"github.com/tridentd/tridentd/internal/change/definition"
+	"github.com/tridentd/tridentd/internal/change/migrate"
+	"github.com/tridentd/tridentd/internal/cluster"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
 // withRows calls adapt, which compares the pipeline with the stored one and migrates the store. Both may read rows, and
 // the slots of a cluster answer only once a master has started.
 //
-// For a change, withRows therefore starts a master, and passes its slots to adapt. If the store needs a conversion, or
-// if adapt refuses the slots, it gathers all rows into the store and calls adapt without them.
+// For a change, withRows therefore starts a master, and passes its slots to adapt. If the store needs an upgrade or a
+// conversion, or if adapt refuses the slots, it gathers all rows into the store and calls adapt without them.
 func (t *term) withRows(ctx context.Context, db *pebblestate.DB, adapt func(migrate.Slots) error) error {
 	s, p := t.s, t.s.cfg.Plan
 	if s.member == nil {
@@ -29,6 +28,13 @@ func (t *term) withRows(ctx context.Context, db *pebblestate.DB, adapt func(migr
 	facts, err := definition.Read(ctx, db)
 	if err != nil {
 		return err
+	}
+	if upgrades, err := facts.NeedsUpgrade(p); upgrades || mayPassWhenWhole(err) {
+		s.log.Info("the rows of the slots are gathered for the upgrade")
+		if err := s.member.Gather(ctx, db); err != nil {
+			return err
+		}
+		return adapt(nil)
 	}
 	if !decide.MayMigrate(facts, p) || len(facts.Head.Recorded) > 0 {
 		return adapt(nil)
@@ -54,7 +60,7 @@ func (t *term) withRows(ctx context.Context, db *pebblestate.DB, adapt func(migr
 
 // mayPassWhenWhole reports whether a change may have been refused only because the rows are in the slots.
 func mayPassWhenWhole(err error) bool {
-	_, storeRefuses := errors.AsType[*stageport.InSlotsError](err)
+	_, storeRefuses := errors.AsType[*pebblestate.InSlotsError](err)
 	return storeRefuses || errors.Is(err, migrate.ErrNeedsAllRows)
 }
 

@@ -28,10 +28,6 @@ type committer struct {
 	zones       *zoneWatch    // nil if the plan needs none
 	durable     atomic.Uint64 // the last txid that the store has confirmed
 	small       atomic.Uint64 // the txid that was planned last, if that is a cluster's small batch; otherwise 0
-
-	// drainAfter sets these.
-	last  batch.Txid
-	drain func()
 }
 
 func newCommitter(x *exec.Executor, g *commitGates, paused *atomic.Bool, resumed batch.Txid) *committer {
@@ -40,20 +36,11 @@ func newCommitter(x *exec.Executor, g *commitGates, paused *atomic.Bool, resumed
 	return c
 }
 
-// drainAfter lets no new batch begin, and drains r once a recorded one has committed. r must not be running yet.
-func (c *committer) drainAfter(last batch.Txid, r *runner.Runner) {
-	c.last = last
-	c.drain = r.Drain
-	if c.durable.Load() == uint64(last) {
-		r.Drain()
-	}
-}
-
-// blocked reports whether no new batch may begin: during a pause, for a reload, while a cluster changes to
-// another version, and after drainAfter. A pause lets a deletion of keys pass, which reads no input.
+// blocked reports whether no new batch may begin: during a pause, for a reload, and while a cluster changes to
+// another version. A pause lets a deletion of keys pass, which reads no input.
 func (c *committer) blocked() bool {
 	paused := c.paused.Load() && !c.DeletesNext()
-	return paused || c.reloads.blocks(c.Executor) || c.member.leaving() || c.drain != nil
+	return paused || c.reloads.blocks(c.Executor) || c.member.leaving()
 }
 
 // Due returns the zero time while batches are blocked, as during a pause. Resume makes the runner plan, after which it
@@ -118,9 +105,6 @@ func (c *committer) Reopen(ctx context.Context) (batch.Txid, error) {
 func (c *committer) Success(b *batch.Batch) {
 	c.assertDurable(b.Txid)
 	c.Executor.Success(b)
-	if b.Txid == c.last {
-		c.drain()
-	}
 	if c.small.Load() == uint64(b.Txid) {
 		c.Wake()
 	}

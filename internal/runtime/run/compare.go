@@ -12,13 +12,13 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/change/decide"
+	"github.com/tridentd/tridentd/internal/change/definition"
+	"github.com/tridentd/tridentd/internal/change/migrate"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/decide"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
-	"github.com/tridentd/tridentd/internal/runtime/migrate"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/savepoint"
-	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -42,6 +42,9 @@ func examineTakeover(ctx context.Context, db *pebblestate.DB, p *plan.Plan) (mig
 	facts, err := decide.Read(ctx, db, nil)
 	if err != nil {
 		return false, err
+	}
+	if _, err := facts.Findings(p); mayPassWhenWhole(err) { // only a master can gather the rows that the upgrade must check
+		return true, nil
 	}
 	start, err := decide.AtStart(facts, p, false)
 	if err != nil {
@@ -71,7 +74,7 @@ func compare(ctx context.Context, db *pebblestate.DB, p *plan.Plan) (migrates bo
 	}
 	start, err := decide.AtStart(facts, p, true)
 	err = namingPipeline(p, err)
-	if e, ok := errors.AsType[*batch.Error](err); ok && e.Code == batch.CodePlanChanged && hasRecorded(ctx, db) {
+	if e, ok := errors.AsType[*batch.Error](err); ok && e.Code == batch.CodePlanChanged && hasRecorded(ctx, db) && !needsUpgrade(ctx, db, p) {
 		*e = *phrase.AdviseAlso(e, phrase.Of("a batch is recorded but not committed, so first run the previous version "+
 			"until it commits, or drop it %s", cmdline.Abandon.By()))
 	}
@@ -82,6 +85,16 @@ func compare(ctx context.Context, db *pebblestate.DB, p *plan.Plan) (migrates bo
 func hasRecorded(ctx context.Context, db *pebblestate.DB) bool {
 	head, err := db.Store().Load(ctx)
 	return err == nil && len(head.Recorded) > 0
+}
+
+// needsUpgrade reports whether the store is known to have results of an earlier release that this one corrects.
+func needsUpgrade(ctx context.Context, db *pebblestate.DB, p *plan.Plan) bool {
+	facts, err := definition.Read(ctx, db)
+	if err != nil {
+		return false
+	}
+	upgrades, _ := facts.NeedsUpgrade(p) // the comparison reports an error
+	return upgrades
 }
 
 // checkSuperseded returns an error if another version of the pipeline has applied a declared migration since the

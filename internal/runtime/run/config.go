@@ -16,7 +16,7 @@ import (
 
 // Config holds the validated settings of a run, with the defaults filled in.
 type Config struct {
-	// Plan is the initial plan; PlanOf returns the current one. A reload cannot change the settings in needsRestart.
+	// Plan is the initial plan; Supervisor.Plan returns the current one. A reload cannot change the settings in needsRestart.
 	Plan   *plan.Plan
 	Dir    string // the pipeline's own data directory
 	Build  string // recorded in each ledger entry

@@ -9,7 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/convert"
+	"github.com/tridentd/tridentd/internal/upgrade/convert"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/savepoint"
 )
@@ -23,7 +23,7 @@ func (t *term) convertStore(ctx context.Context, db *pebblestate.DB, p *plan.Pla
 	if err != nil || !c.Needed() {
 		return err
 	}
-	if _, err := Compare(ctx, db, PlanOf(s)); err != nil { // a run that is refused leaves the store as it is
+	if _, err := Compare(ctx, db, s.Plan()); err != nil { // a run that is refused leaves the store as it is
 		return err
 	}
 	if s.member != nil && c.HasRows() {

@@ -99,7 +99,7 @@ func (d *DatabaseStatus) addTables(all []lifecycle.TableState) (at [lifecycle.Lo
 
 // warnOfSlots warns that the databases keep their logs for the replication slots after a failure has ended the run.
 func (s *Supervisor) warnOfSlots(x *exec.Executor) {
-	remedy := PlanOf(s).Speller().Sprintf("correct the failure and start again soon, or %s", cmdline.Detach.Run())
+	remedy := s.Plan().Speller().Sprintf("correct the failure and start again soon, or %s", cmdline.Detach.Run())
 	for _, in := range x.Inboxes() {
 		if r := in.Status(); !r.Measured.IsZero() {
 			s.log.Warn("while the pipeline is stopped, the server keeps its log for the replication slot, which can fill its disk",

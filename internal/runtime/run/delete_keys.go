@@ -11,12 +11,12 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/internal/change/definition"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/deletion"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/query"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/pebblestate"
-	"github.com/tridentd/tridentd/server"
 )
 
 // A ledger entry holds the keys of a deletion, so these limit them.
@@ -35,7 +35,7 @@ func errBadDeletion(format string, args ...any) error {
 
 // DeleteKeys deletes keys from a state or a view in a batch of their own, also during a pause. It returns once that
 // batch has committed.
-func DeleteKeys(ctx context.Context, s *Supervisor, name string, d server.KeyDeletion) (result server.DeletedKeys, err error) {
+func (s *Supervisor) DeleteKeys(ctx context.Context, name string, d server.KeyDeletion) (result server.DeletedKeys, err error) {
 	if len(d.Keys) == 0 || len(d.Keys) > maxDeletedKeys {
 		return result, errBadDeletion("%d keys are given: pass from 1 to %d at a time", len(d.Keys), maxDeletedKeys)
 	}
@@ -67,7 +67,7 @@ func DeleteKeys(ctx context.Context, s *Supervisor, name string, d server.KeyDel
 
 // refuseDeletion returns the error for a name that is no target. The store may have its rows although the plan lacks it.
 func refuseDeletion(s *Supervisor, p *plan.Plan, name string) error {
-	_, snap, err := Read(s)
+	_, snap, err := s.Read()
 	if err != nil {
 		return err
 	}
@@ -87,7 +87,7 @@ func refuseDeletion(s *Supervisor, p *plan.Plan, name string) error {
 func findKeys(
 	ctx context.Context, s *Supervisor, target *deletion.Target, name string, given [][]string,
 ) (keys []string, absent [][]string, _ error) {
-	answers, snap, err := Read(s)
+	answers, snap, err := s.Read()
 	if err != nil {
 		return nil, nil, err
 	}

@@ -5,26 +5,25 @@ import (
 	"errors"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/stageport"
-	"github.com/tridentd/tridentd/internal/runtime/cluster/slotdir"
+	"github.com/tridentd/tridentd/internal/cluster/slotdir"
 	"github.com/tridentd/tridentd/pebblestate"
 )
-
-var stores = stageport.Registered[*pebblestate.DB, *pebblestate.Snapshot, pebblestate.Migration, *pebblestate.SpillFile]()
 
 var errLeftDirectory = batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
 	errors.New("this process does not have its data directory open"),
 	"retry when it is ready, or run the command on its machine with the pipeline's file")
 
 // DiskUsage returns the disk space that a run's store and its base snapshots take.
-func DiskUsage(s *Supervisor) (stageport.Usage, error) { return inDirectory(s.store, stores.DiskUsage) }
+func (s *Supervisor) DiskUsage() (pebblestate.Usage, error) {
+	return inDirectory(s.store, pebblestate.DiskUsage)
+}
 
 // Reclaim frees the disk space of removed states, of base snapshots and of slots that have moved. It changes no row, so
 // a standby can do it too.
-func Reclaim(ctx context.Context, s *Supervisor) (stageport.Reclaimed, error) {
-	return inDirectory(s.store, func(db *pebblestate.DB) (stageport.Reclaimed, error) {
+func (s *Supervisor) Reclaim(ctx context.Context) (pebblestate.Reclaimed, error) {
+	return inDirectory(s.store, func(db *pebblestate.DB) (pebblestate.Reclaimed, error) {
 		ofSlots, slotsErr := s.reclaimSlots(ctx, db) // first, because it needs no free space
-		result, err := stores.Reclaim(ctx, db)
+		result, err := pebblestate.Reclaim(ctx, db)
 		result.Bytes += ofSlots
 		return result, errors.Join(err, slotsErr)
 	})

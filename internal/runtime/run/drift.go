@@ -25,11 +25,11 @@ type driftCache struct {
 // Drift returns the views and functions that have changed in a database and not in the file. They come from the store,
 // so a standby knows them too, and so does a process that cannot reach the database. If the store cannot be read, the
 // last result stands.
-func Drift(ctx context.Context, s *Supervisor) staleness.Drift {
+func (s *Supervisor) Drift(ctx context.Context) staleness.Drift {
 	c := &s.drift
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	own := PlanOf(s)
+	own := s.Plan()
 	if c.plan == own && time.Since(c.at) < driftMaxAge {
 		return c.drift
 	}
@@ -55,7 +55,7 @@ func (s *Supervisor) readDrifts(ctx context.Context, own *plan.Plan) ([]receiver
 	if len(own.DatabaseTables()) == 0 {
 		return nil, nil
 	}
-	answers, snap, err := Read(s)
+	answers, snap, err := s.Read()
 	if err != nil {
 		return nil, err
 	}

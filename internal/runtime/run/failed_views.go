@@ -126,7 +126,7 @@ func (s *Supervisor) refreshFailedViews(ctx context.Context) (tracks bool, err e
 	f := &s.failedViews
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	p := PlanOf(s)
+	p := s.Plan()
 	views := failingViewsOf(p)
 	if len(views) == 0 {
 		f.publish(s.log, nil)

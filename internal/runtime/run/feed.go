@@ -88,7 +88,7 @@ type feed struct {
 func (s *Supervisor) Watch(o WatchOptions) (*Watcher, error) {
 	o.MaxBytes = cmp.Or(o.MaxBytes, DefaultWatchBytes)
 	w := &Watcher{o: o, feed: &s.feed, store: s.store, wake: make(chan struct{}, 1), lost: true}
-	w.read = func() (*query.Answers, *pebblestate.Snapshot, error) { return Read(s) }
+	w.read = func() (*query.Answers, *pebblestate.Snapshot, error) { return s.Read() }
 	s.feed.mu.Lock()
 	s.feed.watchers = append(s.feed.watchers, w)
 	s.feed.mu.Unlock()
@@ -304,8 +304,7 @@ func (w *Watcher) await(ctx context.Context, ready func() bool) error {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
 		case ended:
-			_, err := w.store.current()
-			return cmp.Or[error](err, errReopening)
+			return w.store.whyClosed()
 		case ok:
 			return nil
 		}

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/stageport"
 	"github.com/tridentd/tridentd/internal/runtime/runaway"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -18,8 +17,7 @@ func (f *feed) collect(db *pebblestate.DB) (publish func()) {
 	if f.keyless {
 		return func() {}
 	}
-	port := stageport.Registered[*pebblestate.DB, *pebblestate.Snapshot, pebblestate.Migration, *pebblestate.SpillFile]()
-	finish := port.CollectKeys(db, f.watchedStates())
+	finish := pebblestate.CollectKeys(db, f.watchedStates())
 	return func() { f.publishCollected(finish()) }
 }
 
@@ -35,7 +33,7 @@ func (f *feed) watchedStates() (names []string) {
 }
 
 // publishCollected is like publish for all the batches up to txid that have become visible together.
-func (f *feed) publishCollected(txid batch.Txid, written map[string]stageport.Written) {
+func (f *feed) publishCollected(txid batch.Txid, written map[string]pebblestate.Written) {
 	sets := map[string]*state.WriteSet{}
 	for name, w := range written { // order: a map is made
 		sets[name] = setOfKeys(name, w.Keys)

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/cluster"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/cluster"
 )
 
 // freshness lets readers wait for what the sources hold. It is safe for concurrent use.
@@ -67,13 +67,13 @@ func newFreshness(s *Supervisor) *freshness {
 }
 
 // AwaitSources blocks until the store of this process has all that the sources hold now. Only ctx limits the wait.
-func AwaitSources(ctx context.Context, s *Supervisor) error {
+func (s *Supervisor) AwaitSources(ctx context.Context) error {
 	return s.freshness.awaitSources(ctx, s.freshness.AwaitEnds)
 }
 
 // catchUp waits for all imported views and for the sources. It fails if a source does not answer in time.
 func (f *freshness) catchUp(ctx context.Context) error {
-	if _, err := AwaitImport(ctx, f.s, nil); err != nil {
+	if _, err := f.s.AwaitImport(ctx, nil); err != nil {
 		return err
 	}
 	return f.awaitSources(ctx, f.Ends)

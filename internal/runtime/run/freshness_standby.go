@@ -8,10 +8,10 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/reuse"
+	"github.com/tridentd/tridentd/internal/change/definition"
 	"github.com/tridentd/tridentd/internal/client/archive"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/inbox"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -46,7 +46,7 @@ func (f *freshness) queryAsStandby(ctx context.Context) (map[batch.Partition]int
 	}
 	var received plan.Computation
 	var surveyed []*plan.Source
-	for _, s := range PlanOf(f.s).Sources {
+	for _, s := range f.s.Plan().Sources {
 		switch {
 		case !slices.ContainsFunc(stored.Sources, func(p plan.Part) bool { return p.Name == s.ID }):
 		case s.Received != nil:

@@ -29,7 +29,7 @@ func (f *freshness) hasMaster() bool {
 }
 
 func (f *freshness) catchUpWithMaster(ctx context.Context) error {
-	body, err := AskMaster(ctx, f.s, reportEnds)
+	body, err := f.s.AskMaster(ctx, reportEnds)
 	if err != nil {
 		return batch.NewError(batch.Transient, batch.CodeUnavailable, "ask", fmt.Errorf("%w: %w", errNoMaster, err),
 			"retry when the cluster has a master")

@@ -177,7 +177,7 @@ func (s *Supervisor) guardJournal(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, directoryCheckLimit)
 	defer cancel()
-	ms, err := openMirrors(ctx, PlanOf(s), nil, s.log)
+	ms, err := openMirrors(ctx, s.Plan(), nil, s.log)
 	if err != nil {
 		return err
 	}

@@ -9,7 +9,7 @@ import (
 
 // RetrySuspended starts to fill the suspended views from the current rows, in the background. It returns a message for
 // each suspension.
-func RetrySuspended(s *Supervisor) (lines []string) {
+func (s *Supervisor) RetrySuspended() (lines []string) {
 	for _, e := range s.suspendedViews() {
 		lines = append(lines, e.Subject()+": suspended, and being filled again in the background")
 	}

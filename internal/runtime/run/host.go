@@ -7,10 +7,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/change/definition"
+	"github.com/tridentd/tridentd/internal/change/migrate"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
-	"github.com/tridentd/tridentd/internal/runtime/migrate"
 	"github.com/tridentd/tridentd/internal/runtime/monitor"
 	"github.com/tridentd/tridentd/internal/runtime/reconcile"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -26,7 +26,7 @@ type host struct {
 func (t *term) serveChanges(ctx context.Context, start *reconcile.Start) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	h := host{s: t.s, over: make(chan struct{})}
-	options := reconcile.Options{Start: start, Bounded: t.s.cfg.UntilCaughtUp || t.onlyRecorded}
+	options := reconcile.Options{Start: start, Bounded: t.s.cfg.UntilCaughtUp}
 	var serving sync.WaitGroup
 	serving.Go(func() { t.s.changes.Serve(ctx, h, options) })
 	return func() {
@@ -41,7 +41,7 @@ func (h host) Running() reconcile.Running { return h.s.running() }
 
 func (s *Supervisor) running() reconcile.Running {
 	c := s.health.get()
-	r := reconcile.Running{Plan: PlanOf(s), Exec: c.term.get().exec, Paused: s.paused.Load()}
+	r := reconcile.Running{Plan: s.Plan(), Exec: c.term.get().exec, Paused: s.paused.Load()}
 	r.Opening = r.Exec == nil && c.retrying.err == nil
 	slow := s.slowBatch()
 	r.Slow = slow != nil && slow.hasCulprit()
@@ -74,7 +74,7 @@ func (h host) Apply(ctx context.Context, step reconcile.Step) (reconcile.Result,
 	w.reload.Healing = step.Healing
 	w.reload.Run = migrate.Run{
 		Plan: step.Plan, Dir: s.cfg.Dir, MemoryLimit: s.cfg.Memory.Limit, Logger: s.log, Progress: report,
-		Reconnected: reconnectedSinks(PlanOf(s), step.Plan), TakesOver: s.cfg.Standby,
+		Reconnected: reconnectedSinks(s.Plan(), step.Plan), TakesOver: s.cfg.Standby,
 	}
 	defer s.store.filling.Store(nil)
 	defer w.stop()
@@ -114,6 +114,6 @@ func (h host) WithStoredTypes(ctx context.Context, p *plan.Plan) (*plan.Plan, er
 	return read(h.s.store, func(db *pebblestate.DB) (*plan.Plan, error) { return definition.TypesOn(ctx, db, p) })
 }
 
-func (h host) CatchUp(ctx context.Context) error { return AwaitSources(ctx, h.s) }
+func (h host) CatchUp(ctx context.Context) error { return h.s.AwaitSources(ctx) }
 
 func (h host) ShowOutlook() { h.s.showOutlook() }

@@ -15,8 +15,8 @@ type HotKey struct {
 // HotKeys has the hot keys of a plan, by index in exec.Profile.Stages.
 type HotKeys map[int]HotKey
 
-// HotKeysOf returns the hot keys of the current term. It has none unless that term runs the plan p.
-func HotKeysOf(s *Supervisor, p *plan.Plan) HotKeys {
+// HotKeys returns the hot keys of the current term. It has none unless that term runs the plan p.
+func (s *Supervisor) HotKeys(p *plan.Plan) HotKeys {
 	x := s.health.get().term.get().exec
 	if x == nil || x.Profile().Plan != p {
 		return nil

@@ -15,11 +15,11 @@ import (
 // AwaitImport blocks until the process has the definitions that the database has now, or later ones. Unless needed is
 // nil, it is called while some relations are outdated, and returns those of them to wait for. For the result, see
 // query.Pipeline.AwaitViews.
-func AwaitImport(ctx context.Context, s *Supervisor, needed func(outdated []string) []string) (*plan.Import, error) {
+func (s *Supervisor) AwaitImport(ctx context.Context, needed func(outdated []string) []string) (*plan.Import, error) {
 	const rereadAfter = 500 * time.Millisecond
 	const waitedPerPause = 20 // a check takes time in proportion to the views, so a long wait has fewer
 	called := time.Now()
-	for p := PlanOf(s); p.Following.Views != nil; p = PlanOf(s) {
+	for p := s.Plan(); p.Following.Views != nil; p = s.Plan() {
 		found, err := s.changes.ReadViews(ctx, p)
 		if err != nil {
 			return nil, err
@@ -68,10 +68,10 @@ func (w *importWait) isOver(ctx context.Context) (bool, error) {
 // isOverOnStandby checks two plans: the process's has the sources that a reader waits for next, and the store may
 // already have a later one.
 func (w *importWait) isOverOnStandby() (bool, error) {
-	if has, err := w.isFollowedBy(PlanOf(w.s)); !has {
+	if has, err := w.isFollowedBy(w.s.Plan()); !has {
 		return false, err
 	}
-	answers, snap, err := Read(w.s)
+	answers, snap, err := w.s.Read()
 	if err != nil {
 		return false, err
 	}

@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/change/definition"
+	"github.com/tridentd/tridentd/internal/change/migrate"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
-	"github.com/tridentd/tridentd/internal/runtime/migrate"
 	"github.com/tridentd/tridentd/internal/runtime/reconcile"
 	"github.com/tridentd/tridentd/pebblestate"
 )
@@ -28,10 +28,10 @@ func (t *term) startingPlan(ctx context.Context, db *pebblestate.DB) (_ *plan.Pl
 	if err != nil {
 		return nil, false, err
 	}
-	if !stored.Equal(PlanOf(s).Import()) { // an earlier call has left another one
+	if !stored.Equal(s.Plan().Import()) { // an earlier call has left another one
 		s.takeStoredTypes(ctx, db)
 	}
-	p = PlanOf(s)
+	p = s.Plan()
 	_, last := db.Ledger()
 	mayUpdate := p.Import() != nil && (last == 0 || s.cfg.UntilCaughtUp) && !hasRecorded(ctx, db)
 	if stored != nil && !mayUpdate {
@@ -54,7 +54,7 @@ func (t *term) startingPlan(ctx context.Context, db *pebblestate.DB) (_ *plan.Pl
 
 // startWith makes a plan with a new import the current one, before batches run.
 func (s *Supervisor) startWith(p *plan.Plan) {
-	for _, text := range reconcile.NewRefusals(PlanOf(s), p) {
+	for _, text := range reconcile.NewRefusals(s.Plan(), p) {
 		s.log.Warn(text)
 	}
 	s.use(s.newVersion(p))
@@ -62,8 +62,8 @@ func (s *Supervisor) startWith(p *plan.Plan) {
 
 // importWarnings returns the warnings about imported views that Status shows.
 func (s *Supervisor) importWarnings() []string {
-	all := reconcile.Refusals(PlanOf(s))
-	if p := PlanOf(s); p.Import() != nil && len(p.Sources) == 0 {
+	all := reconcile.Refusals(s.Plan())
+	if p := s.Plan(); p.Import() != nil && len(p.Sources) == 0 {
 		all = append(all, "no view of the database reads a table that can be replicated, so nothing is read")
 	}
 	if err := s.changes.ImportTrouble(); err != nil {

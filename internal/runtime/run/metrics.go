@@ -8,9 +8,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/change/definition"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -186,7 +186,7 @@ func (m *Metrics) Collect(ch chan<- prometheus.Metric) {
 		m.sampled.operators.collect(ch, m.run)
 	}
 	if x := m.run.health.get().term.get().exec; x != nil {
-		m.sampled.collectMissingWatermarks(ch, PlanOf(m.run).Sources, x.Watermarks())
+		m.sampled.collectMissingWatermarks(ch, m.run.Plan().Sources, x.Watermarks())
 		m.sampled.calls.collect(ch, x.Calls())
 	}
 	for _, f := range m.run.notices.VanishedFields() {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/tridentd/tridentd/internal/runtime/cluster"
+	"github.com/tridentd/tridentd/internal/cluster"
 )
 
 // clusterMetrics are the metrics that are derived from a worker's view of its cluster.

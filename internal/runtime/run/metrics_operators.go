@@ -34,8 +34,8 @@ func (m *operatorMetrics) collect(out samples, s *Supervisor) {
 		return
 	}
 	profile := x.Profile()
-	sizes := DiskBytesOf(context.Background(), s, profile)
-	hot := HotKeysOf(s, profile.Plan)
+	sizes := s.DiskBytes(context.Background(), profile)
+	hot := s.HotKeys(profile.Plan)
 	for _, op := range OperatorsIn(profile) {
 		count := func(d *prometheus.Desc, n int64) { out.counter(d, float64(n), op.Kind, op.Name) }
 		count(m.rowsIn, op.RowsIn)

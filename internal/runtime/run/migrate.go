@@ -11,9 +11,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/change/definition"
+	"github.com/tridentd/tridentd/internal/change/migrate"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
-	"github.com/tridentd/tridentd/internal/runtime/migrate"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -30,7 +30,6 @@ const (
 // a reload. It then returns the previous version, which runs until that reload.
 func (t *term) prepare(ctx context.Context, mayDefer bool) (previous *plan.Plan, ok bool, err error) {
 	s := t.s
-	t.onlyRecorded = false
 	lead := sync.OnceFunc(func() {
 		if t.lease == nil {
 			return
@@ -46,7 +45,7 @@ func (t *term) prepare(ctx context.Context, mayDefer bool) (previous *plan.Plan,
 			return err
 		}
 		migrates, err := compare(ctx, db, own)
-		if batch.CodeOf(err) == batch.CodePlanChanged && !migrates && hasRecorded(ctx, db) {
+		if batch.CodeOf(err) == batch.CodePlanChanged && !migrates && hasRecorded(ctx, db) && !needsUpgrade(ctx, db, own) {
 			return nil // the executor refuses the recorded batch, which has to be dealt with before any migration
 		}
 		if err != nil {
@@ -77,16 +76,7 @@ func (t *term) prepare(ctx context.Context, mayDefer bool) (previous *plan.Plan,
 		if migrates && previous == nil {
 			return t.migrate(ctx, db, own, slots)
 		}
-		if previous != nil || !hasRecorded(ctx, db) {
-			return nil
-		}
-		facts, err := definition.Read(ctx, db)
-		if err != nil {
-			return err
-		}
-		healing, err := facts.HealingOf(own)
-		t.onlyRecorded = healing == definition.HealAfterRecorded
-		return err
+		return nil
 	}
 	ok, err = t.retrier.do(ctx, "preparing the store", outageRetryMax, func(ctx context.Context) error {
 		db, err := s.store.writable(ctx)
@@ -128,6 +118,11 @@ func (t *term) migrate(ctx context.Context, db *pebblestate.DB, p *plan.Plan, sl
 	log := s.log
 	kind := automaticMigration
 	name := automaticMigration
+	upgrades := needsUpgrade(ctx, db, p)
+	if upgrades {
+		kind = "the upgrade"
+		name = kind
+	}
 	if declared {
 		log = log.With("migration", p.Migration.Name)
 		kind = "the declared migration"
@@ -250,6 +245,7 @@ func (t *term) replaceStore(ctx context.Context, old *pebblestate.DB, staged mig
 	if err != nil {
 		return err
 	}
+	s.store.replaced.Store(true)
 	s.store.enter(storeCopied, bridge.db)
 	t.restartReads()
 	defer t.discard(bridge)

@@ -134,9 +134,9 @@ func (op *Operator) DiskBytes(sizes map[string]int64) (sum int64, ok bool) {
 	return sum, ok
 }
 
-// DiskBytesOf returns the estimated disk space of each state of a profile's plan. It leaves out the states whose size is
+// DiskBytes returns the estimated disk space of each state of a profile's plan. It leaves out the states whose size is
 // not known. The caller must not modify the result.
-func DiskBytesOf(ctx context.Context, s *Supervisor, p exec.Profile) map[string]int64 {
+func (s *Supervisor) DiskBytes(ctx context.Context, p exec.Profile) map[string]int64 {
 	return s.sizes.get(ctx, s.store, p.Plan)
 }
 

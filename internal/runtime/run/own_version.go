@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/change/definition"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 )
@@ -22,10 +22,10 @@ var errLeaderDiffers = batch.NewError(batch.Transient, batch.CodeUnavailable, "a
 
 // CatchUpAsOwn is AwaitOwnVersion, AwaitImport and AwaitSources, but fails if a source does not answer in time.
 // A worker also waits for its cluster to have a master.
-func CatchUpAsOwn(ctx context.Context, s *Supervisor) error {
+func (s *Supervisor) CatchUpAsOwn(ctx context.Context) error {
 	const pause = 200 * time.Millisecond
 	for {
-		if err := AwaitOwnVersion(ctx, s); err != nil {
+		if err := s.AwaitOwnVersion(ctx); err != nil {
 			return err
 		}
 		err := s.freshness.catchUp(ctx)
@@ -37,7 +37,7 @@ func CatchUpAsOwn(ctx context.Context, s *Supervisor) error {
 
 // AwaitOwnVersion blocks until the store is open and has the results of the run's own version. It returns an error if
 // waiting would not help: the start is failing, or the process is a standby whose leader runs another version.
-func AwaitOwnVersion(ctx context.Context, s *Supervisor) error {
+func (s *Supervisor) AwaitOwnVersion(ctx context.Context) error {
 	for {
 		if has, err := s.hasOwnVersion(ctx); has || err != nil {
 			return err
@@ -85,7 +85,7 @@ func (s *Supervisor) followsOwnVersion(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	answers, snap, err := Read(s)
+	answers, snap, err := s.Read()
 	if err != nil {
 		return err
 	}

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/tridentd/tridentd/internal/change/migrate"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/migrate"
 	"github.com/tridentd/tridentd/internal/runtime/reconcile"
 	"github.com/tridentd/tridentd/pebblestate"
 )
@@ -47,11 +47,6 @@ func (t *term) prepareAndRun(ctx, leased context.Context) error {
 	if !ok {
 		return err
 	}
-	if t.onlyRecorded {
-		if ok, err := t.commitRecorded(ctx, leased); !ok {
-			return err
-		}
-	}
 	if previous != nil {
 		switched, err := t.runFromPrevious(ctx, leased, previous)
 		if switched || t.isEnding(leased) {
@@ -65,17 +60,6 @@ func (t *term) prepareAndRun(ctx, leased context.Context) error {
 		}
 	}
 	return t.connectAndReload(ctx, leased, nil)
-}
-
-// commitRecorded commits the recorded batches, and then prepares the store again: see definition.HealAfterRecorded. It
-// returns false if the term ends.
-func (t *term) commitRecorded(ctx, leased context.Context) (ok bool, _ error) {
-	if err := t.connectAndReload(ctx, leased, nil); err != nil || t.isEnding(leased) {
-		return false, err
-	}
-	t.forgetRunner()
-	_, ok, err := t.prepare(leased, false)
-	return ok, err
 }
 
 // forgetRunner lets a term whose runner has stopped prepare the store again.
@@ -97,7 +81,7 @@ func (t *term) forgetRunner() {
 // replaced that version. If none has, it restores the run's own plan before it returns.
 func (t *term) runFromPrevious(ctx, leased context.Context, previous *plan.Plan) (switched bool, _ error) {
 	s := t.s
-	s.starting.Store(&starting{own: PlanOf(s), previous: previous})
+	s.starting.Store(&starting{own: s.Plan(), previous: previous})
 	s.use(s.newVersion(previous))
 	s.health.update(func(c *condition) { c.tentative = true })
 	s.log.Info("applying the automatic migration; the previous version runs meanwhile")
@@ -120,7 +104,7 @@ func (t *term) runFromPrevious(ctx, leased context.Context, previous *plan.Plan)
 		},
 	})
 	r := s.starting.Swap(nil)
-	if !r.isPrevious(PlanOf(s)) {
+	if !r.isPrevious(s.Plan()) {
 		return true, err
 	}
 	s.use(s.newVersion(r.own))

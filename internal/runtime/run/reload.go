@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/change/migrate"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
-	"github.com/tridentd/tridentd/internal/runtime/migrate"
 	"github.com/tridentd/tridentd/internal/runtime/reconcile"
 	"github.com/tridentd/tridentd/pebblestate"
 )
@@ -71,10 +71,10 @@ func errCannotReload(cause, remedy string) error {
 }
 
 // CheckReload returns the reason why a run cannot change to the plan p, as far as that is known while its batches run.
-func CheckReload(ctx context.Context, s *Supervisor, p *plan.Plan) error {
+func (s *Supervisor) CheckReload(ctx context.Context, p *plan.Plan) error {
 	const rollOut = "start the new version next to the old one and then stop the old processes, as a rolling update does; " +
 		"in SQL, `SET migration.auto = true;` lets it fill its views when it takes over"
-	restart := settingsToRestart(PlanOf(s), p)
+	restart := settingsToRestart(s.Plan(), p)
 	switch {
 	case s.member != nil:
 		return errCannotReload("the workers of a cluster change their pipeline together", rollOut)
@@ -86,7 +86,7 @@ func CheckReload(ctx context.Context, s *Supervisor, p *plan.Plan) error {
 		return errCannotReload("the pipeline has stopped, or is stopping", "start it again")
 	case len(restart) > 0:
 		return errCannotReload("a change of "+strings.Join(restart, ", ")+" needs a restart", "undo that change, or restart the pipeline")
-	case p.Following.Views != nil && PlanOf(s).Import() != nil: // it is checked when it has its import
+	case p.Following.Views != nil && s.Plan().Import() != nil: // it is checked when it has its import
 		return nil
 	}
 	_, err := read(s.store, func(db *pebblestate.DB) (any, error) { return nil, migrate.CheckReload(ctx, p, db) })
@@ -96,7 +96,7 @@ func CheckReload(ctx context.Context, s *Supervisor, p *plan.Plan) error {
 // Reload makes a run continue with the plan p, which has passed CheckReload, and waits for that. It calls progress,
 // which does not block, with a short description of each step. After an error, the run still has its previous plan, unless
 // it has ended. If ctx ends before the switch, the error is its cause. Concurrent calls take turns.
-func Reload(ctx context.Context, s *Supervisor, p *plan.Plan, progress func(text string)) (reconcile.Result, error) {
+func (s *Supervisor) Reload(ctx context.Context, p *plan.Plan, progress func(text string)) (reconcile.Result, error) {
 	stopDropping := sync.OnceFunc(s.dropSlowBatches(ctx, p)) // an earlier change may wait for the same batch
 	defer stopDropping()
 	report := func(text string) {

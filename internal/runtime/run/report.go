@@ -18,7 +18,7 @@ import (
 
 // Status reports the state of the run. It does no I/O and does not wait for any.
 func (s *Supervisor) Status() Status {
-	speller := PlanOf(s).Speller()
+	speller := s.Plan().Speller()
 	c := s.health.get()
 	t := c.term.get()
 	at, _ := s.progress.get()

@@ -15,7 +15,7 @@ var errNotReading = batch.NewError(batch.Transient, batch.CodeUnavailable, "resy
 
 // Resync makes a run copy the tables of some sources from their databases again. It returns once the request is
 // durable.
-func Resync(ctx context.Context, s *Supervisor, sources []string) error {
+func (s *Supervisor) Resync(ctx context.Context, sources []string) error {
 	x := s.health.get().term.get().exec
 	if x == nil {
 		return errNotReading
@@ -25,7 +25,7 @@ func Resync(ctx context.Context, s *Supervisor, sources []string) error {
 }
 
 // VerifyTables compares the tables of some sources with those in their databases, while batches run.
-func VerifyTables(ctx context.Context, s *Supervisor, sources []string) (all []inbox.Verified, _ error) {
+func (s *Supervisor) VerifyTables(ctx context.Context, sources []string) (all []inbox.Verified, _ error) {
 	x := s.health.get().term.get().exec
 	if x == nil {
 		return nil, errNotReading
@@ -45,7 +45,7 @@ func VerifyTables(ctx context.Context, s *Supervisor, sources []string) (all []i
 }
 
 // AwaitResyncs returns once no table of a run awaits a resync.
-func AwaitResyncs(ctx context.Context, s *Supervisor) error {
+func (s *Supervisor) AwaitResyncs(ctx context.Context) error {
 	for {
 		txid, resyncing, err := isResyncing(ctx, s)
 		if !resyncing || err != nil {
@@ -58,10 +58,10 @@ func AwaitResyncs(ctx context.Context, s *Supervisor) error {
 }
 
 func isResyncing(ctx context.Context, s *Supervisor) (at batch.Txid, _ bool, _ error) {
-	if PlanOf(s).DatabaseTables() == nil {
+	if s.Plan().DatabaseTables() == nil {
 		return 0, false, nil
 	}
-	answers, snap, err := Read(s)
+	answers, snap, err := s.Read()
 	if err != nil {
 		return 0, false, err
 	}

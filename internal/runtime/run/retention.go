@@ -180,7 +180,7 @@ func (r *retention) addBase(v *ledgerView, bases []batch.Txid) ([]batch.Txid, er
 		}
 	}
 	began := time.Now()
-	txid, bytes, err := stores.MakeBaseInSteps(v.ctx, v.db, v.now, r.baseBegun)
+	txid, bytes, err := pebblestate.MakeBaseInSteps(v.ctx, v.db, v.now, r.baseBegun)
 	if err != nil && (!isCopy || v.ctx.Err() != nil || errors.Is(err, pebblestate.ErrClosed)) {
 		return nil, fmt.Errorf("making a base: %w", err)
 	}

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/tridentd/tridentd/internal/client/fabric"
+	"github.com/tridentd/tridentd/internal/cluster/fabric"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 )
 

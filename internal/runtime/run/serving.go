@@ -3,7 +3,7 @@ package run
 import "slices"
 
 // ServesWhileMigrating reports whether a run answers reads, and is unready only because of the migration at its start.
-func ServesWhileMigrating(s *Supervisor) bool {
+func (s *Supervisor) ServesWhileMigrating() bool {
 	if _, err := s.store.current(); err != nil || s.member != nil {
 		return false
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/effort"
-	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/monitor"
@@ -102,7 +102,7 @@ func (w *slowWork) cause() string {
 	if current := w.progress.Current(); !busiest.Active && current.Worked >= longStep {
 		text += "; now " + monitor.Summarize(w.plan, w.outline, current)
 	}
-	return fmt.Sprintf("%s; %s MiB spilled to disk", text, humanize.Int(w.spilled()>>20))
+	return fmt.Sprintf("%s; %s MiB spilled to disk", text, phrase.Int(w.spilled()>>20))
 }
 
 // report returns the sample as Status shows it.
@@ -114,7 +114,7 @@ func (w *slowWork) report() SlowWork {
 		r.Operator = monitor.StageName(w.plan, u.Stage)
 		r.Examined, r.Emitted = u.Examined, u.Emitted
 		if key, ok := monitor.KeyOf(w.plan, u); ok {
-			r.Message += fmt.Sprintf("; the key with the most rows is %.200q, with about %s", key, humanize.Int(u.KeyRows))
+			r.Message += fmt.Sprintf("; the key with the most rows is %.200q, with about %s", key, phrase.Int(u.KeyRows))
 		}
 	}
 	r.Message = safetext.EscapeLine(r.Message)

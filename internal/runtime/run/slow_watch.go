@@ -35,7 +35,7 @@ type slowness struct {
 }
 
 // SetSlowAfter changes the time after which a run's work counts as slow, so that tests need not wait for it.
-func SetSlowAfter(s *Supervisor, d time.Duration) { s.slow.after.Store(int64(d)) }
+func (s *Supervisor) SetSlowAfter(d time.Duration) { s.slow.after.Store(int64(d)) }
 
 func (s *slowness) threshold() time.Duration { return cmp.Or(time.Duration(s.after.Load()), slowAfter) }
 
@@ -58,10 +58,10 @@ func (s *Supervisor) slowReports() (all []SlowWork) {
 	return all
 }
 
-// LiveProfileOf is like ProfileOf, but includes the time that a slow batch has taken so far. The totals therefore
+// LiveProfile is like Profile, but includes the time that a slow batch has taken so far. The totals therefore
 // decrease again if that batch does not commit.
-func LiveProfileOf(s *Supervisor) exec.Profile {
-	p, w := ProfileOf(s), s.slowBatch()
+func (s *Supervisor) LiveProfile() exec.Profile {
+	p, w := s.Profile(), s.slowBatch()
 	if w == nil || w.plan != p.Plan {
 		return p
 	}
@@ -205,7 +205,7 @@ func (s *Supervisor) slowSlots() (slow *slowWork) {
 
 // slowFill returns the oldest running fill if it is slow.
 func (s *Supervisor) slowFill() *slowWork {
-	target := PlanOf(s)
+	target := s.Plan()
 	if w := s.store.filling.Load(); w != nil {
 		target = w.reload.Plan
 	}

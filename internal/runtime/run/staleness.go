@@ -57,7 +57,7 @@ func (w *Staleness) sample(now time.Time) *staleness.Report {
 		return new(staleness.Report)
 	}
 	t := c.term.get()
-	p := cmp.Or(t.plan, PlanOf(w.s))
+	p := cmp.Or(t.plan, w.s.Plan())
 	before, delay := w.Report(), w.whyDelayed(&c, &t)
 	next := &staleness.Report{Sources: map[string]staleness.Source{}, HeldSinks: map[string]string{}}
 	if slow := w.s.slowBatch(); slow != nil && (delay == "" || slow.hasCulprit()) {
@@ -90,7 +90,7 @@ func (w *Staleness) whyDelayed(c *condition, t *termState) string {
 	}
 	switch {
 	case err != nil:
-		return PlanOf(w.s).Speller().Error(err).Error()
+		return w.s.Plan().Speller().Error(err).Error()
 	case c.ended:
 		return "the pipeline has ended"
 	case w.s.paused.Load():
@@ -115,7 +115,7 @@ func (w *Staleness) sampleSources(x *exec.Executor, sources map[string]staleness
 		for _, st := range em.Status() {
 			if st.Err != nil && source.Condition != staleness.Suspended {
 				source.Condition = cmp.Or(source.Condition, staleness.Unavailable)
-				source.Cause = PlanOf(w.s).Speller().Error(st.Err).Error()
+				source.Cause = w.s.Plan().Speller().Error(st.Err).Error()
 			}
 			marks := cmp.Or(w.behind[st.Partition], &staleness.Marks{Reached: source.Applied})
 			committed, _ := x.CommittedAt(st.Partition)

@@ -58,7 +58,7 @@ func (s *Supervisor) StandingBy() bool {
 
 // IsStandby reports whether the process waits for the pipeline's lock, or has released it after a failure. No worker of
 // a cluster is a standby, because each one runs slots.
-func IsStandby(s *Supervisor) bool {
+func (s *Supervisor) IsStandby() bool {
 	c := s.health.get()
 	return s.member == nil && (c.role == Standby || c.ended && s.cfg.Standby)
 }

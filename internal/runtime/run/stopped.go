@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/client/fabric"
+	"github.com/tridentd/tridentd/internal/cluster/fabric"
+	"github.com/tridentd/tridentd/internal/cluster/share"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/cluster/share"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -18,7 +18,7 @@ import (
 //
 // It reads a copy of the store, and takes no lock, so a standby can take over and commands can repair the data
 // directory. With a journal the copy follows it, and so stays current if another process continues.
-func ServeStopped(ctx context.Context, s *Supervisor) {
+func (s *Supervisor) ServeStopped(ctx context.Context) {
 	code := batch.CodeOf(s.Wait())
 	if code == batch.CodeStoreDamaged || code == batch.CodeStoreMissing {
 		return // what the store holds is not what has committed

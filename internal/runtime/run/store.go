@@ -26,6 +26,8 @@ var (
 		errors.New("the store is closed until this process has the pipeline's lock again"), "retry when it is ready")
 	errReopening = batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
 		errors.New("the store is being opened again after a failed write"), "retry in a moment")
+	errReplaced = batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
+		errors.New("an upgrade or a migration is replacing the store"), "retry in a moment")
 	errCopied = batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
 		errors.New("the pipeline is not running batches, so there are no changes to report"), "retry when it is ready")
 	errEnded = errors.New("the pipeline has ended")
@@ -45,6 +47,8 @@ type Store struct {
 	worker  bool // the process is in a cluster
 
 	shared atomic.Bool // another process has held the data directory, or has asked for it
+	// replaced says that a migration, and not a failed write, was the last reason to close the database.
+	replaced atomic.Bool
 
 	reopening sync.Mutex // serializes Reopen; held while the database is closed and opened
 
@@ -154,6 +158,7 @@ func (s *Store) enter(phase storePhase, db *pebblestate.DB) (old *pebblestate.DB
 func (s *Store) Reopen(ctx context.Context) (*pebblestate.DB, error) {
 	s.reopening.Lock()
 	defer s.reopening.Unlock()
+	s.replaced.Store(false)
 	if old, _ := s.replace(nil); old != nil {
 		s.filling.Load().stop()
 		if err := old.Close(); err != nil {
@@ -234,8 +239,16 @@ func (s *Store) Explain(err error) error {
 	if !errors.Is(err, pebblestate.ErrClosed) {
 		return err
 	}
+	return s.whyClosed()
+}
+
+// whyClosed returns the error for a reader whose database has been closed. Another one may be open by now.
+func (s *Store) whyClosed() error {
 	if _, err := s.current(); err != nil {
 		return err
+	}
+	if s.replaced.Load() {
+		return errReplaced
 	}
 	return errReopening
 }
@@ -272,8 +285,8 @@ func (s *Store) Checkpoint(ctx context.Context, dir string) (batch.Txid, error) 
 }
 
 // CheckpointPlaced is Store.Checkpoint without the rows of a cluster's slots.
-func CheckpointPlaced(ctx context.Context, s *Supervisor, dir string) (batch.Txid, error) {
-	return read(s.store, func(db *pebblestate.DB) (batch.Txid, error) { return stores.CheckpointPlaced(ctx, db, dir) })
+func (s *Supervisor) CheckpointPlaced(ctx context.Context, dir string) (batch.Txid, error) {
+	return read(s.store, func(db *pebblestate.DB) (batch.Txid, error) { return pebblestate.CheckpointPlaced(ctx, db, dir) })
 }
 
 func (s *Store) identity(ctx context.Context) (string, error) {

@@ -13,9 +13,9 @@ import (
 	"github.com/tridentd/tridentd/coordinator"
 	"github.com/tridentd/tridentd/coordinator/runner"
 	"github.com/tridentd/tridentd/internal/base/scratch"
+	"github.com/tridentd/tridentd/internal/change/definition"
+	"github.com/tridentd/tridentd/internal/cluster"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/cluster"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/savepoint"
@@ -42,8 +42,6 @@ type term struct {
 	finished  chan struct{} // closed when everything is closed; ends the term's watchers
 	// undelivered is the error with which a bounded run ends, because it has caught up while a sink is held.
 	undelivered error
-	// onlyRecorded makes the runner stop after the recorded batches. Only the term's goroutine uses it.
-	onlyRecorded bool
 
 	mu  sync.Mutex // guards now; a leaf
 	now termState
@@ -123,7 +121,7 @@ func when(c, over <-chan struct{}, f func()) {
 // connect opens mirrors, sources and sinks, processes batches, and closes them again.
 func (t *term) connect(ctx, leased context.Context) (err error) {
 	s := t.s
-	p := PlanOf(s)
+	p := s.Plan()
 	ms, err := openMirrors(leased, p, t.lease, s.log)
 	if err != nil {
 		return err
@@ -167,9 +165,6 @@ func (t *term) connect(ctx, leased context.Context) (err error) {
 	})
 	if err != nil {
 		return err
-	}
-	if t.onlyRecorded {
-		c.drainAfter(snap.Txid+batch.Txid(len(snap.Recorded)), r)
 	}
 	s.progress.resume(&snap) // before Status reports the term as ready
 	t.connected = true
@@ -217,7 +212,7 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 	if s.member == nil { // in a cluster, the slots do the work
 		cfg.Monitor = &s.monitor
 	}
-	cfg.Adopter = s.changes.Adopter(PlanOf(s))
+	cfg.Adopter = s.changes.Adopter(s.Plan())
 	if s.cfg.Drain {
 		cfg.OnDrained = s.shutdown.draining.fire
 	}
@@ -245,22 +240,10 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 		if err != nil {
 			return err
 		}
-		if err := facts.CheckQueries(PlanOf(s)); err != nil {
-			return err
-		}
-		if cfg.Plan, err = facts.PlanToRun(PlanOf(s), s.log); err != nil {
+		if cfg.Plan, err = facts.PlanToRun(s.Plan(), s.log); err != nil {
 			return err
 		}
 		if err := cluster.CheckPlacement(db, cfg.Plan); err != nil {
-			return err
-		}
-		if err := definition.MarkSplit(ctx, db); err != nil {
-			return err
-		}
-		if err := definition.WarnOfSplit(ctx, db, cfg.Plan, s.log); err != nil {
-			return err
-		}
-		if err := definition.CheckFaults(ctx, db, cfg.Plan, s.log); err != nil {
 			return err
 		}
 		if err := t.convertStore(ctx, db, cfg.Plan); err != nil {
@@ -363,7 +346,7 @@ func (t *term) process(ctx context.Context, x *exec.Executor, r *runner.Runner) 
 	if isClosed(t.abandoned) { // abandon was called before the runner existed, so it could not stop it
 		r.Stop()
 	}
-	if s.cfg.UntilCaughtUp && !t.onlyRecorded {
+	if s.cfg.UntilCaughtUp {
 		// Query the end offsets in the background, so that an unreachable partition delays only the end of the run and
 		// not its batches.
 		asking, cancel := context.WithCancel(ctx)
@@ -385,7 +368,7 @@ func (t *term) process(ctx context.Context, x *exec.Executor, r *runner.Runner) 
 	before := s.store.committed()
 	err = r.Run(ctx)
 	if caughtUp() && !isClosed(s.shutdown.requested.c) {
-		t.compacts = s.store.committed() > before && (before > 0 || hasChangingTable(PlanOf(s)))
+		t.compacts = s.store.committed() > before && (before > 0 || hasChangingTable(s.Plan()))
 		x.Aligner.WarnOfIncomplete()
 		t.undelivered = cmp.Or(x.SuspendedView(), x.PausedStream(), x.FailingSink(ctx))
 		var open []exec.OpenWindows
@@ -435,7 +418,7 @@ func (t *term) written(txid batch.Txid, sets []*state.WriteSet) {
 	if m := t.s.metrics; m != nil {
 		m.written(sets)
 	}
-	t.s.failedViews.clean.note(txid, sets, PlanOf(t.s).Roles())
+	t.s.failedViews.clean.note(txid, sets, t.s.Plan().Roles())
 	t.s.feed.publish(txid, sets)
 }
 
@@ -515,7 +498,7 @@ func (t *term) closeStore(ctx context.Context, err error) error {
 	s := t.s
 	s.health.setClosing(err)
 	db := s.store.detach() // first, so that Status does not take the term for one that is starting
-	profile := ProfileOf(s)
+	profile := s.Profile()
 	logTotals(s.log, profile)
 	t.update(func(st *termState) {
 		st.exec = nil

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/change/definition"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/reconcile"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -70,7 +70,7 @@ func (s *Supervisor) holdWithdrawn() {
 func (s *Supervisor) use(v *version) {
 	s.notices.Follow(v.plan)
 	if s.metrics != nil {
-		s.metrics.reloaded(PlanOf(s), v.plan)
+		s.metrics.reloaded(s.Plan(), v.plan)
 	}
 	s.version.Store(v)
 }
@@ -85,17 +85,17 @@ func (s *Supervisor) takeStoredTypes(ctx context.Context, db *pebblestate.DB) {
 	if err != nil {
 		return
 	}
-	if !slices.Equal(p.Definition.Adopted, PlanOf(s).Definition.Adopted) || !p.Import().Equal(PlanOf(s).Import()) {
+	if !slices.Equal(p.Definition.Adopted, s.Plan().Definition.Adopted) || !p.Import().Equal(s.Plan().Import()) {
 		s.notices.Follow(p)
 		s.version.Store(s.newVersion(p))
 	}
 }
 
-// ReadGateOf returns the read gate for snapshots of a run's store.
-func ReadGateOf(s *Supervisor) *query.ReadGate { return s.version.Load().readGate }
+// ReadGate returns the read gate for snapshots of a run's store.
+func (s *Supervisor) ReadGate() *query.ReadGate { return s.version.Load().readGate }
 
 // Read returns a snapshot as of the last commit, and the version that has computed it. The caller closes the snapshot.
-func Read(s *Supervisor) (*query.Answers, *pebblestate.Snapshot, error) {
+func (s *Supervisor) Read() (*query.Answers, *pebblestate.Snapshot, error) {
 	v, snap, err := s.snapshot()
 	if err != nil {
 		return nil, nil, err

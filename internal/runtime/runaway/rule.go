@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/effort"
-	"github.com/tridentd/tridentd/internal/base/humanize"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/monitor"
 )
@@ -53,14 +53,14 @@ func (g *Guard) Judge(w *monitor.Work, usage []effort.Usage) *Error {
 				continue
 			}
 			input := max(g.inputOf(view, t)+moved[view], 1)
-			ofInput := humanize.Count(input, "row", "rows") + " of input"
+			ofInput := phrase.Count(input, "row", "rows") + " of input"
 			timedOut := isLate && s.Rows() > maxExamined*input
 			var cause string
 			switch {
 			case timedOut:
-				cause = fmt.Sprintf("has exceeded its timeout of %s, and examined %s rows for %s", limit, humanize.Int(s.Rows()), ofInput)
+				cause = fmt.Sprintf("has exceeded its timeout of %s, and examined %s rows for %s", limit, phrase.Int(s.Rows()), ofInput)
 			case fillsDisk && s.Emitted > maxEmitted*input:
-				cause = fmt.Sprintf("has taken half of the free disk, with %s rows for %s", humanize.Int(s.Emitted), ofInput)
+				cause = fmt.Sprintf("has taken half of the free disk, with %s rows for %s", phrase.Int(s.Emitted), ofInput)
 			default:
 				continue
 			}

@@ -1,13 +1,11 @@
 package verify
 
 import (
-	"context"
 	"fmt"
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
-	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -92,33 +90,4 @@ func differentSink(want, got []txstate.SinkDigest) (name, wantText, gotText stri
 		want, got = want[1:], got[1:]
 	}
 	return "", "", "", false
-}
-
-// Rejected checks that each row that a batch rejects is in the original store, ignoring its message. It is used when
-// the recorded digest is adopted and so cannot be compared. It accepts a row that a later batch has overwritten, which
-// can happen after an offset reset.
-func Rejected(ctx context.Context, r *compute.Result, stored state.Reader) (*Difference, error) {
-	set := r.SetOf(compute.RejectedState)
-	if set == nil {
-		return nil, nil
-	}
-	for w := range writesOf(set) {
-		was, ok, err := stored.Get(ctx, w.Key)
-		if err != nil {
-			return nil, err
-		}
-		if ok && (compute.SameValue(compute.RejectedState, was, w.Value) || compute.RejectedBy(was) > r.Job.Txid) {
-			continue
-		}
-		schema := compute.RejectedSchema()
-		d := &Difference{
-			Txid: r.Job.Txid, What: "state " + compute.RejectedState + ", key " + keyText(&schema, w.Key),
-			Want: "no row", Got: rowText(&schema, w.Key, w.Value),
-		}
-		if ok {
-			d.Want = rowText(&schema, w.Key, was)
-		}
-		return d, nil
-	}
-	return nil, r.Job.Space.Err()
 }

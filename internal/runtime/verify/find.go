@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/custom"
@@ -98,8 +98,8 @@ func merged(e *plan.Exchange, d *plan.Deltas) map[string][]byte {
 }
 
 // rowKey returns the key of a delta for an exchange, without any order key.
-func rowKey(res *compute.Result, e *plan.Exchange, key []byte) []byte {
-	if e.SortsRows(new(res.Job.Legacy())) {
+func rowKey(e *plan.Exchange, key []byte) []byte {
+	if e.Ordered {
 		return plan.WithoutOrderKey(key)
 	}
 	return key
@@ -114,7 +114,7 @@ func (c *comparison) feedsDiffer(e *plan.Exchange, fd feed, a, b map[string][]by
 		if inA == inB && bytes.Equal(first, second) {
 			continue
 		}
-		k = string(rowKey(c.first, e, []byte(k)))
+		k = string(rowKey(e, []byte(k)))
 		d := &finding{key: value.KeyText([]byte(k)), part: fd.part, offset: batch.NoOffset}
 		d.isEncoded = e.Process() != nil || e.OwnState() == nil
 		if e.OwnState() == nil {
@@ -243,7 +243,7 @@ func cellsText(s *state.Schema, cells []byte, ok bool) string {
 	if !ok {
 		return ""
 	}
-	row, err := agg.Results(nil, cells)
+	row, err := aggcell.Results(nil, cells)
 	if err != nil {
 		return fmt.Sprintf("%x", cells)
 	}

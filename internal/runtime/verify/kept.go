@@ -47,12 +47,9 @@ func Kept(ctx context.Context, p *plan.Plan, res *compute.Result, kept func(cont
 		return nil, failed
 	}
 	alignForms(p, want, res)
-	// The form of private rows depends on the store's history, and a replaced operator may have had other states.
-	compared, private := compute.VisibleStates(p), compute.PrivateStates(p)
+	private := compute.PrivateStates(p) // the form of their rows depends on the store's history
 	visible := func(sets []*state.WriteSet) []*state.WriteSet {
-		return slices.DeleteFunc(slices.Clone(sets), func(s *state.WriteSet) bool {
-			return private[s.State] || res.Job.Adopts() && !compared[s.State]
-		})
+		return slices.DeleteFunc(slices.Clone(sets), func(s *state.WriteSet) bool { return private[s.State] })
 	}
 	keys := differentWrites(visible(want), visible(res.Sets))
 	if len(keys) == 0 && !damaged {
@@ -74,20 +71,17 @@ func Kept(ctx context.Context, p *plan.Plan, res *compute.Result, kept func(cont
 	return d, nil
 }
 
-// alignForms replaces a recorded write with the recomputed one if the two can differ in form alone. Version 1 wrote
-// whole values of some states that now get merge operands, and a row with lists can be whole, an operand or a
-// reference. Before version 3, a total could get merge operands. The digests are the same for all forms, and a replay
-// compares the final values.
+// alignForms replaces a recorded write with the recomputed one if the two can differ in form alone: a row with lists
+// can be whole, an operand or a reference. The digests are the same for all forms, and a replay compares the final
+// values.
 func alignForms(p *plan.Plan, recorded []*state.WriteSet, res *compute.Result) {
-	wholeValues := res.Job.Legacy().OneRowPerKey
 	for _, set := range recorded {
 		now := res.SetOf(set.State)
 		lists := slices.ContainsFunc(p.Exchanges, func(e *plan.Exchange) bool {
 			rows := e.Rows()
 			return rows != nil && rows.Lists && rows.Schema.Name == set.State
 		})
-		total := slices.ContainsFunc(p.Exchanges, func(e *plan.Exchange) bool { return e.Total != nil && e.Rows().Schema.Name == set.State })
-		if now == nil || !wholeValues && !lists && !total {
+		if now == nil || !lists {
 			continue
 		}
 		for shard, writes := range set.Shards {
@@ -95,9 +89,8 @@ func alignForms(p *plan.Plan, recorded []*state.WriteSet, res *compute.Result) {
 			for k := range min(len(writes), len(others)) {
 				was, is := writes[k], others[k]
 				asOperand := was.Op == state.Set && is.Op == state.Merge
-				asList := lists && (was.Op == state.Merge && is.Op == state.Set || was.Op == state.Set && longlist.IsRef(is.Value))
-				asValue := total && was.Op == state.Merge && is.Op == state.Set
-				if (asOperand || asList || asValue) && bytes.Equal(was.Key, is.Key) {
+				asList := was.Op == state.Merge && is.Op == state.Set || was.Op == state.Set && longlist.IsRef(is.Value)
+				if (asOperand || asList) && bytes.Equal(was.Key, is.Key) {
 					writes[k] = is
 				}
 			}
@@ -205,7 +198,7 @@ func reach(p *plan.Plan, res *compute.Result, k *KeyDifference) []batch.Partitio
 				continue
 			}
 			deltas := d.Shard(state.ShardOf(k.Key, d.Shards()))
-			if slices.ContainsFunc(deltas, func(x plan.Delta) bool { return bytes.Equal(rowKey(res, e, d.Key(&x)), k.Key) }) {
+			if slices.ContainsFunc(deltas, func(x plan.Delta) bool { return bytes.Equal(rowKey(e, d.Key(&x)), k.Key) }) {
 				all = append(all, t.Partition)
 			}
 		}

@@ -115,7 +115,7 @@ func equalResults(a, b *compute.Result) bool {
 	}
 	// The digest of dead letters leaves out the text and the target's encoding, so compare their records.
 	sameOutput := func(s, t *sink.Output) bool {
-		return s == t || s != nil && t != nil && compute.OutputDigest(0, s) == compute.OutputDigest(0, t)
+		return s == t || s != nil && t != nil && compute.OutputDigest(s) == compute.OutputDigest(t)
 	}
 	return a.Counts == b.Counts && slices.Equal(a.Carry.Times.Marks, b.Carry.Times.Marks) &&
 		slices.EqualFunc(a.SourceTasks(), b.SourceTasks(), sameTask) && slices.EqualFunc(a.Sets, b.Sets, sameSet) &&

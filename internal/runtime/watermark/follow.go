@@ -10,32 +10,26 @@ import (
 
 // Follow raises the watermarks of idle sources, so that they hold back neither a state that has several sources nor an
 // as-of lookup. Simply ignoring idle sources would not work: the state's watermark could fall when they resume, and
-// could overtake the windows that feed the state. Follow applies the rules of new batches.
+// could overtake the windows that feed the state.
 func (t *Times) Follow(p *plan.Plan, idle []bool) {
-	t.follow(p, idle, plan.Legacy{TablesIgnoreReaders: p.Choices.InitialSemantics})
-}
-
-func (t *Times) follow(p *plan.Plan, idle []bool, legacy plan.Legacy) {
 	if !slices.Contains(idle, true) {
 		return
 	}
-	t.followPeers(p, idle, legacy)
-	if !legacy.TablesIgnoreReaders {
-		t.followReaders(p, idle)
-	}
+	t.followPeers(p, idle)
+	t.followReaders(p, idle)
 }
 
 // Advances reports whether the watermark of a source rises with batch time while it is idle.
 func Advances(s *plan.Source) bool { return s.Time != nil && s.Time.Advances }
 
 // followPeers raises the idle sources of each state to the lead of their peers.
-func (t *Times) followPeers(p *plan.Plan, idle []bool, legacy plan.Legacy) {
-	limits := t.ownMarks(p, legacy)
+func (t *Times) followPeers(p *plan.Plan, idle []bool) {
+	limits := t.ownMarks(p)
 	for raised := true; raised; {
 		raised = false
 		for _, e := range p.Exchanges {
 			if st := e.OwnState(); st != nil && len(st.TimeSources) > 1 {
-				peers := peersIn(st, legacy)
+				peers := peersIn(st)
 				raised = t.lift(peers, t.lead(peers, idle, limits)) || raised
 			}
 		}
@@ -44,8 +38,8 @@ func (t *Times) followPeers(p *plan.Plan, idle []bool, legacy plan.Legacy) {
 
 // peersIn returns the sources that follow each other because of a state. A table that is only looked up is not among
 // them: a version that takes effect in an hour must not make the next hour of an idle stream late.
-func peersIn(st *plan.State, legacy plan.Legacy) []int {
-	if len(st.LookedUp) == 0 || legacy.TablesIgnoreReaders {
+func peersIn(st *plan.State) []int {
+	if len(st.LookedUp) == 0 {
 		return st.TimeSources
 	}
 	return slices.DeleteFunc(slices.Clone(st.TimeSources), func(i int) bool { return slices.Contains(st.LookedUp, i) })
@@ -67,7 +61,7 @@ func (t *Times) followReaders(p *plan.Plan, idle []bool) {
 // ownMarks returns the highest watermark that a source's own records allow, for the sources that may pass no more on to
 // their peers. What a table takes from one reader must not reach another, through a state that both of them feed.
 // What a source takes from batch time must not reach one without that option.
-func (t *Times) ownMarks(p *plan.Plan, legacy plan.Legacy) map[int]int64 {
+func (t *Times) ownMarks(p *plan.Plan) map[int]int64 {
 	own := map[int]int64{}
 	for i, src := range p.Sources {
 		if Advances(src) {
@@ -76,7 +70,7 @@ func (t *Times) ownMarks(p *plan.Plan, legacy plan.Legacy) map[int]int64 {
 	}
 	for _, e := range p.Exchanges {
 		st := e.OwnState()
-		if st == nil || st.AsOf == nil || len(st.AsOf.Readers) == 0 || legacy.TablesIgnoreReaders {
+		if st == nil || st.AsOf == nil || len(st.AsOf.Readers) == 0 {
 			continue
 		}
 		for _, i := range st.AsOf.Table {

@@ -42,8 +42,8 @@ func TestActivePartitionsGiveTheWatermarkOfIdleOnes(t *testing.T) {
 		}
 		want = max(want, bound)
 		earlier, printed := byIdle, byIdle.Parts.String()
-		byIdle = byIdle.Next(p, &idle, []int64{seen}, plan.Legacy{})
-		byActive = byActive.Next(p, &active, []int64{seen}, plan.Legacy{})
+		byIdle = byIdle.Next(p, &idle, []int64{seen})
+		byActive = byActive.Next(p, &active, []int64{seen})
 		if byIdle.Marks[0] != want || byActive.Marks[0] != want {
 			t.Fatalf("batch %d: %d by idle partitions, %d by active ones, want %d", n, byIdle.Marks[0], byActive.Marks[0], want)
 		}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/humanize"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
@@ -155,7 +154,7 @@ func (t *Times) othersBehind(p *plan.Plan, holder batch.Partition, idle Idleness
 	if count == 0 {
 		return ""
 	}
-	text := ". " + humanize.Count(count, "more partition is", "more partitions are") + " far behind"
+	text := ". " + phrase.Count(count, "more partition is", "more partitions are") + " far behind"
 	if len(leaders) > 0 { // a deleted file may have had the time
 		text += ", so also check the event times of the latest, " + p.NamePartition(slices.MinFunc(leaders, batch.Partition.Compare))
 	}
@@ -174,7 +173,7 @@ func (t *Times) latestWith(p *plan.Plan, source int) (latest int64, isUsed bool)
 			continue
 		}
 		isUsed = true
-		peers := peersIn(st, plan.Legacy{})
+		peers := peersIn(st)
 		if !slices.Contains(peers, source) { // a table that seldom changes is always behind its readers
 			continue
 		}

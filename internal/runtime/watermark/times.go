@@ -42,7 +42,7 @@ func New(p *plan.Plan) *Times {
 // A partition's time is the largest event time seen in it. A source's watermark is the lowest time among its partitions
 // that are not idle, minus the lateness. It never decreases, and does not advance while such a partition has no time
 // yet. If all partitions are idle, their highest time is used, and the source is idle too: see Follow.
-func (t *Times) Next(p *plan.Plan, b *batch.Batch, seen []int64, legacy plan.Legacy) *Times {
+func (t *Times) Next(p *plan.Plan, b *batch.Batch, seen []int64) *Times {
 	timed := t.timedSources(p)
 	if len(timed) == 0 {
 		return t
@@ -72,7 +72,7 @@ func (t *Times) Next(p *plan.Plan, b *batch.Batch, seen []int64, legacy plan.Leg
 			n.Marks[i] = max(n.Marks[i], a.Time)
 		}
 	}
-	n.follow(p, silent, legacy)
+	n.Follow(p, silent)
 	return n
 }
 

@@ -46,7 +46,7 @@ func TestWatermark(t *testing.T) {
 	ts := New(p)
 	for _, s := range steps {
 		before := *ts
-		next := ts.Next(p, &s.b, s.seen, plan.Legacy{})
+		next := ts.Next(p, &s.b, s.seen)
 		if got := next.Marks[0]; got != s.want {
 			t.Errorf("%s: watermark %d, want %d", s.name, got, s.want)
 		}

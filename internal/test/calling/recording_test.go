@@ -16,7 +16,6 @@ import (
 	"github.com/tridentd/tridentd/engine/enginetest"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/replay"
 	"github.com/tridentd/tridentd/replay/replaytest"
@@ -131,7 +130,7 @@ func TestSpillingAndSlots(t *testing.T) {
 	rescore := func(s scored, answer *ticket) scored { return score(s.N, answer) }
 	results := engine.Call(scores, "second", func(s scored) int64 { return s.Serial }, second.ask, rescore)
 	engine.To(results, "out", target(nil))
-	pl := must(released.Unwrap(p.Plan()))
+	pl := must(p.Plan())
 	step := scripted.Step{Records: map[batch.Partition][]batch.Record{}}
 	for n := range 600 {
 		part := must(scripted.ParsePartition(pl, fmt.Sprint("in/", n%3)))
@@ -194,7 +193,7 @@ func TestExplainAndTrimming(t *testing.T) {
 	entries := must(scripted.Entries(t.Context(), db))
 	logOf := func(txid batch.Txid) string { return fmt.Sprintf("risk %016x", entries[txid-1].Calls[0].Digest) }
 	corrupt := pebblestate.Input{Batch: 2, Log: logOf(2), Segments: []pebblestate.InputSegment{{Data: []byte("?")}}}
-	must(0, db.WriteInput(t.Context(), corrupt))
+	must(0, pebblestate.WriteInput(t.Context(), db, corrupt))
 	_, err := replay.Verify(t.Context(), offline, replay.Options{Store: db})
 	expectError(t, err, batch.CodeStoreDamaged, "call risk", "txid 2")
 
@@ -202,7 +201,7 @@ func TestExplainAndTrimming(t *testing.T) {
 	snap := must(db.Snapshot())
 	defer func() { must(0, snap.Close()) }()
 	for _, e := range entries {
-		_, stored, err := snap.BatchInputSegment(e.Txid, logOf(e.Txid), 0)
+		_, stored, err := pebblestate.ReadBatchInputSegment(snap, e.Txid, logOf(e.Txid), 0)
 		expect(t, fmt.Sprint("answers of txid ", e.Txid), must(stored, err), e.Txid == 3)
 	}
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter/kafka"
-	"github.com/tridentd/tridentd/internal/client/fabric"
+	"github.com/tridentd/tridentd/internal/cluster/fabric"
 	"github.com/tridentd/tridentd/txstate/kafkajournal"
 )
 
@@ -21,7 +21,7 @@ func TestAClusterWithAnOlderProtocolIsUpgradedByStoppingIt(t *testing.T) {
 	t.Parallel()
 	w := unpack(t, "7e3183f9/kafka-cluster")
 	place := kafkajournal.New(kafka.Config{Brokers: w.broker.ListenAddrs(), Timeout: patience}).Lease(time.Minute)
-	old, err := place.Fabric(fabric.Options{Pipeline: "board", Slots: 2, Fingerprint: "v4", Logger: hclog.NewNullLogger()})
+	old, err := fabric.HostOf(place).Fabric(fabric.Options{Pipeline: "board", Slots: 2, Fingerprint: "v4", Logger: hclog.NewNullLogger()})
 	check(t, err)
 	defer old.Close()
 	member, err := old.Join(t.Context())

@@ -92,8 +92,8 @@ func TestAStoreWithoutReplacedOperatorsKeepsItsFormat(t *testing.T) {
 
 func TestAConversionCanBeKilled(t *testing.T) {
 	t.Parallel()
-	w := unpack(t, "7c4376b5/updating-yaml")
-	for _, states := range []int{1, 9} {
+	w := unpack(t, "7c4376b5/half-delivered") // it needs no upgrade, which would convert a copy
+	for _, states := range []int{1, 3} {
 		cmd := w.command(strings.Fields(runLine)...)
 		log, err := cmd.StderrPipe()
 		check(t, err)

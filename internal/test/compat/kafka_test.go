@@ -75,3 +75,14 @@ func (w *workspace) consume(topic string) (rows []row) {
 	slices.SortStableFunc(rows, func(a, b row) int { return bytes.Compare(a["key"], b["key"]) })
 	return rows
 }
+
+// lastOfEachKey returns the rows that compaction leaves of a result of workspace.consume.
+func lastOfEachKey(records []row) (rows []row) {
+	for i, record := range records {
+		isLast := i == len(records)-1 || string(records[i+1]["key"]) != string(record["key"])
+		if isLast && string(record["value"]) != `""` {
+			rows = append(rows, record)
+		}
+	}
+	return rows
+}

@@ -12,6 +12,9 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
+// rootDir is the root of the module.
+const rootDir = "../../.."
+
 // release is a released commit with the Go programs that were written against it.
 type release struct {
 	commit string
@@ -26,6 +29,7 @@ type release struct {
 // releases lists the releases, oldest first. The script regenerate records the last one.
 var releases = []*release{
 	firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease, seventhRelease, eighthRelease,
+	ninthRelease,
 }
 
 // path returns the path of one of the release's records.

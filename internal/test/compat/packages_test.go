@@ -1,10 +1,10 @@
 package compat
 
 import (
-	"go/ast"
 	"go/build"
 	"go/parser"
 	"go/token"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -28,8 +28,7 @@ func TestThePageClassifiesEveryPublicPackage(t *testing.T) {
 			status[name] = row[2]
 		}
 	}
-	for _, path := range publicPackages(t) {
-		name := strings.TrimPrefix(path, module+"/")
+	for _, name := range publicPackages(t) {
 		noted := strings.Contains(packageComment(t, filepath.Join(rootDir, name)), implementationNote)
 		if status[name] == "" {
 			t.Errorf("%s does not list %s", page, name)
@@ -44,23 +43,40 @@ func TestThePageClassifiesEveryPublicPackage(t *testing.T) {
 	}
 }
 
-func packageComment(t *testing.T, dir string) (comment string) {
+const module = "github.com/tridentd/tridentd"
+
+// goList returns the lines that `go list` prints in the root of the module.
+func goList(t *testing.T, args ...string) []string {
 	t.Helper()
-	for _, file := range parsePackage(t, dir) {
-		comment += file.Doc.Text()
-	}
-	return comment
+	list := exec.CommandContext(t.Context(), "go", append([]string{"list"}, args...)...)
+	list.Dir = rootDir
+	list.Stderr = t.Output()
+	out, err := list.Output()
+	check(t, err)
+	return strings.Split(strings.TrimSpace(string(out)), "\n")
 }
 
-func parsePackage(t *testing.T, dir string) (files []*ast.File) {
+// publicPackages lists the packages that another module can import, by their paths within this one.
+func publicPackages(t *testing.T) (names []string) {
+	t.Helper()
+	for _, path := range goList(t, "-find", "-f", `{{if and .GoFiles (ne .Name "main")}}{{.ImportPath}}{{end}}`, "./...") {
+		// The root package has only an overview.
+		if name, below := strings.CutPrefix(path, module+"/"); below && !strings.Contains(path+"/", "/internal/") {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+func packageComment(t *testing.T, dir string) (comment string) {
 	t.Helper()
 	p, err := build.ImportDir(dir, 0)
 	check(t, err)
 	for _, name := range p.GoFiles {
 		file, err := parser.ParseFile(token.NewFileSet(), filepath.Join(dir, name), nil,
-			parser.SkipObjectResolution|parser.ParseComments)
+			parser.PackageClauseOnly|parser.ParseComments)
 		check(t, err)
-		files = append(files, file)
+		comment += file.Doc.Text()
 	}
-	return files
+	return comment
 }

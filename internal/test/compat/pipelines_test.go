@@ -4,12 +4,13 @@ import (
 	"fmt"
 	"path"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/txtar"
 
 	"github.com/tridentd/tridentd/connect/kafka"
-	"github.com/tridentd/tridentd/internal/plan/released"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/spec"
 )
 
@@ -18,6 +19,9 @@ const (
 	pipelinesDir = "testdata/pipelines"
 	// sourcesFile holds a release's pipeline files by their paths in the repository, so that the originals may change.
 	sourcesFile = "pipelines.txtar"
+	// manualFile holds the code of a release's manual that no earlier release has. The names end in .go for a block of Go,
+	// in .sql or .yaml for a pipeline file, and in .md for the blocks of a page that a reader can follow without a server.
+	manualFile = "manual.txtar"
 	// plansFile holds the planRecord of each pipeline.
 	plansFile = "plans.txtar"
 	// definitionsFile holds what a store of the release keeps of each pipeline, which includes the plans of its queries.
@@ -26,11 +30,37 @@ const (
 
 // pipeline is a pipeline in any language.
 type pipeline interface {
-	Plan() (*released.Plan, error)
+	Plan() (*plan.Plan, error)
 }
 
 // planRecord returns a plan hash, followed by the text that it covers.
 func planRecord(sum uint64, text string) []byte { return fmt.Appendf(nil, "%016x\n%s\n", sum, text) }
+
+// sources returns the release's pipeline files. An empty entry of sourcesFile stands for that of the release before.
+func (r *release) sources(t *testing.T) []txtar.File {
+	t.Helper()
+	files := txtar.Parse(readFile(t, r.path(sourcesFile))).Files
+	var earlier []txtar.File
+	if i := slices.Index(releases, r); i > 0 {
+		earlier = releases[i-1].sources(t)
+	}
+	for i, file := range files {
+		if len(file.Data) == 0 {
+			files[i].Data = contentOf(earlier, file.Name)
+		}
+	}
+	return files
+}
+
+// contentOf returns the content of the named file, or nil if there is none.
+func contentOf(files []txtar.File, name string) []byte {
+	for _, file := range files {
+		if file.Name == name {
+			return file.Data
+		}
+	}
+	return nil
+}
 
 // pipelinesOf returns a release's Go pipelines and those of the files, by the names under which they are recorded.
 func pipelinesOf(t *testing.T, r *release, files []txtar.File) map[string]pipeline {
@@ -57,4 +87,13 @@ func pipelinesOf(t *testing.T, r *release, files []txtar.File) map[string]pipeli
 		all[name] = p
 	}
 	return all
+}
+
+// manualPipeline parses a pipeline file of a manual. The variables that it reads name servers, which no test contacts.
+func manualPipeline(file txtar.File) (*spec.Pipeline, error) {
+	env := map[string]string{"KAFKA_BROKERS": "127.0.0.1:1", "DATABASE_URL": "postgres://127.0.0.1:1/shop"}
+	return spec.Parse("manual"+path.Ext(file.Name), file.Data, spec.Options{Env: func(name string) (string, bool) {
+		value, found := env[name]
+		return value, found
+	}})
 }

@@ -16,18 +16,31 @@ import (
 	"github.com/rogpeppe/go-internal/txtar"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/change/definition"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
+
+// upgradedPlans names the upgrade step of each recorded plan whose hash changes.
+var upgradedPlans = map[string]string{
+	"f7d0d45/operators.go":    "event-ttl",
+	"f7d0d45/operators.yaml":  "event-ttl",
+	"7c4376b5/operators.go":   "event-ttl",
+	"7c4376b5/operators.yaml": "event-ttl",
+	"7c4376b5/large.go":       "event-ttl",
+	"7c4376b5/large.yaml":     "event-ttl",
+	"7c4376b5/updating.go":    "event-ttl",
+	"7c4376b5/updating.yaml":  "event-ttl",
+	"5435f998/q04.sql":        "float-overflow",
+	"5435f998/q06.sql":        "float-overflow",
+}
 
 func TestPlanHashesOfTheReleases(t *testing.T) {
 	t.Parallel()
 	for _, r := range releases {
 		t.Run(r.commit, func(t *testing.T) {
-			pipelines := pipelinesOf(t, r, txtar.Parse(readFile(t, r.path(sourcesFile))).Files)
+			pipelines := pipelinesOf(t, r, r.sources(t))
 			recorded := txtar.Parse(readFile(t, r.path(plansFile))).Files
 			if len(recorded) != len(pipelines) {
 				t.Fatalf("%s has %d plans for %d pipelines", r.path(plansFile), len(recorded), len(pipelines))
@@ -37,8 +50,14 @@ func TestPlanHashesOfTheReleases(t *testing.T) {
 				pl, err := continued(want.Name, pipelines[want.Name])
 				if err != nil {
 					t.Errorf("%s: %v", want.Name, err)
-				} else if d := diff.Diff(r.commit, want.Data, "this tree", planRecord(pl.Sum(), pl.Text)); d != nil {
+					continue
+				}
+				d := diff.Diff(r.commit, want.Data, "this tree", planRecord(pl.Sum(), pl.Text))
+				step, upgraded := upgradedPlans[r.commit+"/"+want.Name]
+				if d != nil && !upgraded {
 					t.Errorf("the plan of %s changed:\n%s", want.Name, d)
+				} else if d == nil && upgraded {
+					t.Errorf("the step %s does not change the plan of %s", step, want.Name)
 				}
 			}
 		})
@@ -49,7 +68,7 @@ func TestPlanHashesOfTheReleases(t *testing.T) {
 func continuedPlans(t *testing.T, r *release) func(name string, p pipeline) (*plan.Plan, error) {
 	t.Helper()
 	if r == firstRelease || r == secondRelease { // they have no definitionsFile
-		return func(_ string, p pipeline) (*plan.Plan, error) { return releasedPlan(r, p) }
+		return func(_ string, p pipeline) (*plan.Plan, error) { return p.Plan() }
 	}
 	unpacked, err := zstd.NewReader(bytes.NewReader(readFile(t, r.path(definitionsFile))))
 	check(t, err)
@@ -63,15 +82,24 @@ func continuedPlans(t *testing.T, r *release) func(name string, p pipeline) (*pl
 	check(t, err)
 	t.Cleanup(func() { check(t, empty.Close()) })
 	return func(name string, p pipeline) (*plan.Plan, error) {
-		pl, err := released.Unwrap(p.Plan())
+		pl, err := p.Plan()
 		if err != nil {
 			return nil, err
 		}
 		store := definedStore{DB: empty, definition: definitions[name], semantics: r.semantics}
-		if pl, err = definition.PlanOn(t.Context(), store, pl, hclog.NewNullLogger()); err != nil {
+		facts, err := definition.Read(t.Context(), store)
+		if err != nil {
 			return nil, err
 		}
-		if len(pl.Choices.Outdated) == 0 && !definition.Defines(definitions[name], pl) {
+		findings, err := facts.Findings(pl)
+		if err != nil {
+			return nil, err
+		}
+		if pl, err = facts.PlanToRun(pl, hclog.NewNullLogger()); err != nil {
+			return nil, err
+		}
+		upgraded := definition.PlanFor(0, facts.Definition(definition.Of(pl))).Definition
+		if len(findings) == 0 && !definition.Defines(upgraded, pl) {
 			return nil, errors.New("the release's definition is not recognized as that of the plan")
 		}
 		return pl, nil

@@ -17,7 +17,6 @@ import (
 //
 //	p.sql          the pipeline; a file sink writes to out, and a SQLite sink to the table result in out.db
 //	before-N.sql   earlier versions, which run in turn before the store is migrated to p.sql; optional
-//	unreadable     the views that later releases refuse until they are rebuilt; optional
 //	sqlite.sql     the statement that creates that table, if there is such a sink
 //	in/FILE        the input of the committed batches
 //	recorded/FILE  what in/FILE grows by for a batch that stays recorded and uncommitted; optional
@@ -34,7 +33,7 @@ func TestRecordCases(t *testing.T) {
 			t.Parallel()
 			r := newRecorder(t)
 			r.runCase(txtar.Parse(readFile(t, file)))
-			r.finish(name, r.expectUnreadable)
+			r.finish(name, func() {})
 		})
 	}
 }
@@ -45,19 +44,6 @@ func isEarlierFault(name string) bool {
 		_, err := os.Stat(r.path(name + ".tar.zst"))
 		return err == nil
 	})
-}
-
-// expectUnreadable replaces the stored rows of the views in the file unreadable by their error.
-func (r *recorder) expectUnreadable() {
-	views, err := os.ReadFile(r.path("unreadable"))
-	if err != nil {
-		return
-	}
-	r.Failing = map[string]string{}
-	for view := range strings.FieldsSeq(string(views)) {
-		r.Failing[view] = "--rebuild " + view
-		delete(r.Stored, "state "+view)
-	}
 }
 
 func (r *recorder) runCase(archive *txtar.Archive) {

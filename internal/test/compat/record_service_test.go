@@ -75,8 +75,8 @@ func (r *recorder) deadlines() {
 	if ann := r.read("state reminders")[0]; string(ann["fired"]) != "0" {
 		r.t.Fatalf("the urgent reminder has fired before the store was complete: %s", ann)
 	}
-	r.require("a run", "parcels", ".timers", isRun)
-	r.require("a tail", "parcels", ".timers", isIndexRow)
+	r.require("a page", "parcels", ".timers", isPage)
+	r.require("an index", "parcels", ".timers", isIndexRow)
 	r.require("a row", "reminders", ".timers", anyRow)
 	r.require("a row", "priced", "", anyRow)
 	time.Sleep(time.Until(due))

@@ -18,8 +18,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/rogpeppe/go-internal/txtar"
 
-	"github.com/tridentd/tridentd/internal/plan/released"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
+	"github.com/tridentd/tridentd/internal/change/definition"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/spec"
 	"github.com/tridentd/tridentd/state"
@@ -35,8 +34,6 @@ func record(t *testing.T, name string, content []byte) {
 	writeFile(t, filepath.Join(dir, name), content)
 }
 
-func TestRecordAPI(t *testing.T) { record(t, apiFile, currentAPI(t)) }
-
 func TestRecordSurface(t *testing.T) {
 	for file, probe := range surfaces {
 		facts := slices.Compact(slices.Sorted(slices.Values(probe(t))))
@@ -44,7 +41,13 @@ func TestRecordSurface(t *testing.T) {
 			again := probe(t)
 			facts = slices.DeleteFunc(facts, func(fact string) bool { return !slices.Contains(again, fact) })
 		}
-		record(t, file, []byte(strings.Join(facts, "\n")+"\n"))
+		for _, r := range releases[:len(releases)-1] {
+			earlier := r.facts(t, file)
+			facts = slices.DeleteFunc(facts, func(fact string) bool { return slices.Contains(earlier, fact) })
+		}
+		if len(facts) > 0 {
+			record(t, file, []byte(strings.Join(facts, "\n")+"\n"))
+		}
 	}
 	served := regexp.MustCompile(`\{"([A-Z]+ /[^"]*)", [Rr]ole`).FindAllSubmatch(readFile(t, rootDir, "server/routes.go"), -1)
 	if len(served) == 0 {
@@ -70,12 +73,19 @@ func TestRecordPlans(t *testing.T) {
 			sources.Files = append(sources.Files, txtar.File{Name: file, Data: readFile(t, rootDir, file)})
 		}
 	}
+	pipelines := pipelinesOf(t, releases[len(releases)-1], sources.Files)
+
+	earlier := releases[len(releases)-2].sources(t)
+	for i, file := range sources.Files {
+		if bytes.Equal(file.Data, contentOf(earlier, file.Name)) {
+			sources.Files[i].Data = nil
+		}
+	}
 	record(t, sourcesFile, txtar.Format(sources))
 
-	pipelines := pipelinesOf(t, releases[len(releases)-1], sources.Files)
 	plans, definitions := &txtar.Archive{}, map[string]json.RawMessage{}
 	for _, name := range slices.Sorted(maps.Keys(pipelines)) {
-		pl, err := released.Unwrap(pipelines[name].Plan())
+		pl, err := pipelines[name].Plan()
 		check(t, err)
 		plans.Files = append(plans.Files, txtar.File{Name: name, Data: planRecord(pl.Sum(), pl.Text)})
 		definitions[name] = definition.PlanFor(pl.Sum(), definition.Of(pl)).Definition
@@ -99,6 +109,8 @@ func TestRecordFixtures(t *testing.T) {
 		"branches-go":    (*recorder).branches,
 		"waiting-go":     (*recorder).waitingInGo,
 		"waiting-sql":    (*recorder).waitingInSQL,
+		"open-windows":   (*recorder).openWindows,
+		"spool":          (*recorder).spool,
 		"kafka-journal":  (*recorder).kafkaJournal,
 		"kafka-cluster":  (*recorder).kafkaCluster,
 	} {

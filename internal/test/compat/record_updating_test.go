@@ -123,6 +123,11 @@ func (r *recorder) kafkaCluster() {
 CREATE TABLE prices WITH (connector = 'kafka', topic = 'prices', delivered_by = 'slots') AS SELECT id, price FROM items;`)
 	r.leaveRecorded(topicPrefix+itemsTopic, generate(1)[items], "board")
 	r.also("topic prices")
+	for slot := range int32(2) {
+		if log := r.broker.PartitionInfo("tridentd.board.slots-2", slot); log == nil || log.HighWatermark == 0 {
+			r.t.Errorf("slot %d has no rows in Kafka", slot)
+		}
+	}
 }
 
 // inKafka runs a pipeline that reads a topic. The statements, which it appends, make it keep its store in Kafka.

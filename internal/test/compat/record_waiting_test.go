@@ -16,6 +16,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/paging"
 	"github.com/tridentd/tridentd/internal/test/compat/testdata/250828ac/programs/waiting"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -140,20 +141,29 @@ func (r *recorder) resumeOn(in input) {
 	r.Rounds = append(r.Rounds, slices.Sorted(maps.Keys(in)))
 }
 
-// inLayout returns a test for the rows that a layout adds to a state with one key column.
-func inLayout(layout string) func(pebblestate.Row) bool {
-	prefix := value.AppendKeyString(value.AppendKeyNull(nil), layout)
-	return func(row pebblestate.Row) bool { return bytes.HasPrefix(row.Key, prefix) }
+// isSegment reports whether a row of a join with one key column is a segment.
+func isSegment(row pebblestate.Row) bool {
+	return bytes.HasPrefix(row.Key, value.AppendKeyString(value.AppendKeyNull(nil), "segments"))
 }
 
-var (
-	isRun     = inLayout("runs")
-	isSegment = inLayout("segments")
-)
+// The rows of package paging differ in the length of their keys, and in their last byte.
+const numberedKeyBytes = 13
 
-func isIndexRow(row pebblestate.Row) bool { return state.IsIndexKey(row.Key) }
+func isHead(row pebblestate.Row) bool {
+	return paging.IsPageKey(row.Key) && len(row.Key) < numberedKeyBytes
+}
 
-func isPlainRow(row pebblestate.Row) bool { return !isRun(row) && !isSegment(row) && !isIndexRow(row) }
+func isPage(row pebblestate.Row) bool {
+	return paging.IsPageKey(row.Key) && len(row.Key) == numberedKeyBytes && row.Key[numberedKeyBytes-1] == 1
+}
+
+func isMask(row pebblestate.Row) bool {
+	return paging.IsPageKey(row.Key) && !isHead(row) && !isPage(row)
+}
+
+func isIndexRow(row pebblestate.Row) bool {
+	return state.IsIndexKey(row.Key) && !paging.IsPageKey(row.Key)
+}
 
 // isMapRow reports whether a row of an updater with one key column belongs to one of its maps.
 func isMapRow(row pebblestate.Row) bool {
@@ -164,16 +174,10 @@ func isMapRow(row pebblestate.Row) bool {
 	return err == nil && part == 1
 }
 
-// isLateKey reports whether a key of a deduplication has two times, as it does if its record was late.
-func isLateKey(row pebblestate.Row) bool {
-	_, n := binary.Varint(row.Value)
-	return n < len(row.Value)
-}
-
-// requirePacked checks that a state has keys in a packed layout, and others in rows of their own.
-func (r *recorder) requirePacked(part, suffix string, isPacked func(pebblestate.Row) bool) {
-	r.require("packed keys", part, suffix, isPacked)
-	r.require("a plain row", part, suffix, isPlainRow)
+// requirePages checks that a state has a page, and a head with the newest entries.
+func (r *recorder) requirePages(part, suffix string) {
+	r.require("a page", part, suffix, isPage)
+	r.require("a head", part, suffix, isHead)
 }
 
 // requireCutoff checks that a history has been trimmed.
@@ -219,19 +223,19 @@ func (r *recorder) waitingInGo() {
 		"command query PIPELINE shelves.visitors --format json")
 	r.allChange = true
 
-	r.requirePacked("join_9", ".join", isSegment)
-	r.requirePacked("full_join_10", ".join", isRun)
-	r.requirePacked("anti_join_11", ".join", isRun)
-	r.requirePacked("summed", ".open", isRun)
-	r.requirePacked("folded", ".open", isRun)
-	r.requirePacked("carts", ".timers", isRun)
+	r.require("a segment", "join_9", ".join", isSegment)
+	r.requirePages("full_join_10", ".join")
+	r.requirePages("anti_join_11", ".join")
+	r.requirePages("summed", ".open")
+	r.requirePages("folded", ".open")
+	r.requirePages("carts", ".timers")
+	r.require("a page with dead entries", "carts", ".timers", isMask)
 	r.require("a map", "carts", ".timers", isMapRow)
 	r.require("a map", "shelves", ".timers", isMapRow)
 	r.require("an index of waiting records", "pinged", ".timers", isIndexRow)
 	r.require("an index of open sessions", "bursts", ".open", isIndexRow)
-	r.require("a late key", "by_event", "", isLateKey)
-	for _, operator := range []string{"by_batch", "briefly", "priced", "recent"} {
-		r.require("a row", operator, "", anyRow)
+	for _, operator := range []string{"by_event", "by_batch", "briefly", "priced", "recent"} {
+		r.require("a head", operator, "", isHead)
 	}
 	r.requireCutoff("price")
 	r.requireCutoff("rate")
@@ -250,14 +254,32 @@ func (r *recorder) waitingInSQL() {
 	r.allChange = true
 
 	r.requireStates(1, "segments", "join.", isSegment)
-	r.requireStates(2, "runs", "join.", isRun)
-	r.requireStates(3, "a plain row", "join.", isPlainRow)
-	r.requirePacked("groups.", ".open", isRun)
-	r.require("a row", "groups.", ".seen", anyRow)
-	r.requireStates(2, "a row", "dedup.", anyRow)
-	r.requireStates(1, "a late key", "dedup.", isLateKey)
-	r.requireStates(2, "a row", "over.", isPlainRow)
+	r.requireStates(2, "a page", "join.", isPage)
+	r.requirePages("groups.", ".open")
+	r.require("a head", "groups.", ".seen", isHead)
+	r.requireStates(2, "a head", "dedup.", isHead)
+	r.requirePages("over.", "")
 	r.require("an index of waiting rows", "lookup.", ".index", anyRow)
 	r.requireCutoff("prices")
 	r.requireCutoff("rates")
+}
+
+// openWindows leaves windows that have reported updates and are still open. A recorded batch changes them again, and one
+// of two sinks has received it.
+func (r *recorder) openWindows() {
+	const events = "in/events.jsonl"
+	in := newWaitingInput()
+	r.start("tridentd", "windows.sql")
+	r.runOn(input{events: slices.Concat(in.early[events], in.stored[events])})
+	r.leaveHalfDelivered(events, in.first[events], "periods")
+	r.resumeOn(input{events: in.second[events]})
+
+	// The watermark is before minute 34, so the window from minute 28 or later is open.
+	isOpen := func(window row) bool { return string(window["since"]) > strconv.Quote(atMinute(28)) }
+	for _, table := range []string{"state so_far", "state sliding", "state sessions"} {
+		if !slices.ContainsFunc(r.read(table), isOpen) {
+			r.t.Errorf("%s has no open window", table)
+		}
+	}
+	r.require("an open session", "groups.", ".open", anyRow)
 }

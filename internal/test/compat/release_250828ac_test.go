@@ -14,7 +14,7 @@ var eighthRelease = &release{
 		config := checkout.Config{
 			Name:   "checkout",
 			Events: cluster.Topics("checkout"),
-			Risk:   checkout.RiskService("http://127.0.0.1:1").Ask,
+			Risk:   approve(checkout.Verdict{Approved: true}),
 			Books:  checkout.Books("books.bolt"),
 		}
 		all := seventhRelease.pipelines(cluster) // only the code of payments has changed

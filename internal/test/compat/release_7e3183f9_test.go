@@ -1,16 +1,10 @@
 package compat
 
-import (
-	"github.com/tridentd/tridentd/internal/test/compat/testdata/7e3183f9/programs/offsets"
-	"github.com/tridentd/tridentd/internal/test/compat/testdata/7e3183f9/programs/ownsource"
-)
+import "github.com/tridentd/tridentd/internal/test/compat/testdata/7e3183f9/programs/ownsource"
 
 var fifthRelease = &release{
 	commit:    "7e3183f9",
 	semantics: 5,
 	pipelines: fourthRelease.pipelines, // their code has not changed
-	programs: map[string]func(){
-		"ownsource": ownsource.Main,
-		"offsets":   offsets.Main, // it needs ZooKeeper, so it is only compiled
-	},
+	programs:  map[string]func(){"ownsource": ownsource.Main},
 }

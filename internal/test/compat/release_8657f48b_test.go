@@ -1,6 +1,8 @@
 package compat
 
 import (
+	"context"
+
 	"github.com/tridentd/tridentd/connect/kafka"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/test/compat/testdata/8657f48b/programs/ownsink"
@@ -15,7 +17,7 @@ var seventhRelease = &release{
 		config := checkout.Config{
 			Name:   "checkout",
 			Events: cluster.Topics("checkout"),
-			Risk:   checkout.RiskService("http://127.0.0.1:1").Ask,
+			Risk:   approve(checkout.Verdict{Approved: true}),
 			Books:  checkout.Books("books.bolt"),
 		}
 		all := sixthRelease.pipelines(cluster) // only the code of ownsink has changed
@@ -27,4 +29,15 @@ var seventhRelease = &release{
 		return all
 	},
 	programs: map[string]func(){"service": service.Main},
+}
+
+// approve stands in for the risk service of the example payments. It gives every account the same verdict.
+func approve[V any](verdict V) func(context.Context, []string) (map[string]V, error) {
+	return func(_ context.Context, accounts []string) (map[string]V, error) {
+		verdicts := map[string]V{}
+		for _, account := range accounts {
+			verdicts[account] = verdict
+		}
+		return verdicts, nil
+	}
 }

@@ -5,18 +5,15 @@ package compat
 import (
 	"testing"
 
-	"github.com/rogpeppe/go-internal/txtar"
-
-	"github.com/tridentd/tridentd/internal/plan/released"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
+	"github.com/tridentd/tridentd/internal/change/definition"
 )
 
 // The store of a release has no roles, so reading it must recover those that the front ends declare.
 func TestRecoveredRolesAreTheDeclaredOnes(t *testing.T) {
 	t.Parallel()
 	r := releases[len(releases)-1]
-	for name, p := range pipelinesOf(t, r, txtar.Parse(readFile(t, r.path(sourcesFile))).Files) {
-		pl, err := released.Unwrap(p.Plan())
+	for name, p := range pipelinesOf(t, r, r.sources(t)) {
+		pl, err := p.Plan()
 		check(t, err)
 		d := definition.Of(pl)
 		d.Roles = nil

@@ -2,28 +2,22 @@
 
 package compat
 
-import (
-	"strings"
-	"testing"
-)
+import "testing"
 
-func TestASinkKeepsItsKeyUntilItIsRebuilt(t *testing.T) {
+func TestASinkWhoseKeyWouldChangeIsRefused(t *testing.T) {
 	t.Parallel()
 	w := unpack(t, "d8447103/fault-sink-keys")
-	_, log := w.exits(0, runLine)
-	w.expectTexts(log, "sink-keys")
-	if got := advisedFlags(log); got != "--rebuild result" {
-		t.Errorf("the warning advises %q", got)
-	}
-	w.verify()
-
-	w.do("migrate PIPELINE --rebuild result")
+	_, refusal := w.exits(4, runLine)
+	w.expectTexts(refusal, "key = 'item'", "--rebuild result", "the recorded batch must commit")
+	w.checkRows()
+	w.edit(w.Pipeline, "create_table = true", "create_table = true, key = 'item'")
 	w.resume()
 	w.expectRows("sqlite result", `{"shop":"north","item":"tea","n":"2"}`)
-	if _, log := w.exits(0, runLine); strings.Contains(log, "sink-keys") {
-		t.Errorf("the warning remains:\n%s", log)
-	}
-	w.verify()
+
+	w.edit(w.Pipeline, ", key = 'item'", "")
+	w.do("migrate PIPELINE --rebuild result")
+	w.do(runLine)
+	w.expectRows("sqlite result", `{"shop":"north","item":"tea","n":"2"}`)
 }
 
 func TestASinkWritesAColumnThatResemblesAMember(t *testing.T) {
@@ -32,5 +26,5 @@ func TestASinkWritesAColumnThatResemblesAMember(t *testing.T) {
 	w.resume()
 	w.expectRows("files out", `{"a.b":null,"a":null}`, `{"a.b":2,"a":null}`)
 	out, errs := w.exits(3, "replay PIPELINE --verify")
-	w.expectTexts(out+errs, "dotted-columns")
+	w.expectTexts(out+errs, "an earlier release")
 }

@@ -43,9 +43,35 @@ func TestDataDirectoriesOfTheRelease(t *testing.T) {
 			t.Parallel()
 			w := unpack(t, name)
 			w.checkStored()
-			w.checkResumes()
+			if sink, isRefused := refusedBatches[name]; isRefused {
+				w.checkResumesAfterKeepOutput(sink)
+			} else {
+				w.checkResumes()
+			}
 		})
 	}
+}
+
+// checkResumesAfterKeepOutput checks that the recorded batch is refused for a sink, and follows the remedy. No sink may
+// then have missed or repeated a row.
+func (w *workspace) checkResumesAfterKeepOutput(sink string) {
+	w.t.Helper()
+	_, log := w.exits(4, runLine)
+	for _, want := range []string{"sink " + sink, "previous release", "keep-output"} {
+		if !strings.Contains(log, want) {
+			w.t.Errorf("the refusal lacks %q:\n%s", want, log)
+		}
+	}
+	w.checkRows()
+
+	w.do("keep-output PIPELINE --yes")
+	w.resume()
+	for table, want := range w.Resumed {
+		if got := w.read(table); len(got) != len(want) {
+			w.t.Errorf("after resuming, %s has %d rows, and the release has %d", table, len(got), len(want))
+		}
+	}
+	w.replay()
 }
 
 func TestSavepointsOfTheRelease(t *testing.T) {
@@ -53,7 +79,7 @@ func TestSavepointsOfTheRelease(t *testing.T) {
 	names := []string{
 		"f7d0d45/operators-yaml", "f7d0d45/operators-go", "7c4376b5/operators-yaml", "5435f998/operators-yaml",
 		"d8447103/operators-yaml", "7e3183f9/operators-yaml", "b338e9e1/operators-yaml", "8657f48b/deadlines-go",
-		"250828ac/waiting-go",
+		"250828ac/waiting-go", "2442aadc/waiting-go",
 	}
 	chosen := testenv.Share(t, 3)
 	for i, name := range names {
@@ -73,9 +99,14 @@ func TestSavepointsOfTheRelease(t *testing.T) {
 			t.Parallel()
 			w := unpack(t, name)
 			w.do("savepoint verify PIPELINE early")
-			w.do("savepoint restore PIPELINE early --replace --to-txid " + w.Txid)
+			restore := w.command("savepoint", "restore", "PIPELINE", "early", "--replace", "--to-txid", w.Txid)
+			if report, err := restore.CombinedOutput(); err != nil { // it replays the batches after the savepoint
+				w.checkDifference(string(report))
+				w.checkRows() // the store is as it was
+				return
+			}
 			for _, entry := range w.Stored[ledgerTable] { // this build has committed some of them again
-				for _, column := range []string{"committed", "took_seconds", "build", "arch"} {
+				for _, column := range []string{"committed", "took_seconds", "build", "arch", "semantics"} {
 					delete(entry, column)
 				}
 			}
@@ -88,10 +119,20 @@ func TestSavepointsOfTheRelease(t *testing.T) {
 	}
 }
 
-// checkStored checks that the stored data gives the release's rows, and that its whole ledger verifies.
+// The archive of positions also finds a deleted file by its content.
+func TestAnArchivedFileIsRecognizedUnderAnotherName(t *testing.T) {
+	t.Parallel()
+	w := unpack(t, "2442aadc/spool")
+	w.grow("in/renamed.jsonl", []byte(`{"file":71,"line":0}`+"\n"+`{"file":71,"line":1}`+"\n"))
+	if _, log := w.exits(4, runLine); !strings.Contains(log, "in/071.jsonl") {
+		t.Errorf("the refusal does not name the archived file:\n%s", log)
+	}
+}
+
+// checkStored checks that the stored data gives the release's rows, and replays its ledger.
 func (w *workspace) checkStored() {
 	w.t.Helper()
-	if got := w.verify(); got != w.Verified {
+	if got, verified := w.replay(); verified && got != w.Verified {
 		w.t.Errorf("replay --verify covers %q, the release covered %q", got, w.Verified)
 	}
 	w.checkRows()
@@ -112,30 +153,48 @@ func (w *workspace) checkRows() {
 	}
 }
 
-// checkResumes checks that the pipeline resumes without a migration, reaches the release's rows, and verifies again.
+// checkResumes checks that the pipeline resumes without a command, reaches the release's rows, and verifies again.
 func (w *workspace) checkResumes() {
 	w.t.Helper()
 	w.resume()
 	converted := w.converted()
+	upgraded := w.migratedSinceStored()
 	for _, table := range slices.Sorted(maps.Keys(w.Resumed)) {
 		if converted(table) {
 			continue
 		}
 		// The cause of a rejected row is prose, which may be reworded.
 		ignored := append([]string{"cause"}, w.Volatile[table]...)
+		if upgraded && table == "state _rejected" { // the upgrade has taken a txid
+			ignored = append(ignored, "txid")
+		}
 		got, want := w.lasting(table, w.read(table)), w.lasting(table, w.Resumed[table])
+		if upgraded && table == "state _rejected" {
+			for _, rejected := range want {
+				if string(rejected["topic"]) == `""` { // it comes from a state, so its offset is the txid
+					delete(rejected, "offset")
+				}
+			}
+		}
+		if rewrittenTopics[w.name] == table {
+			got, want = lastOfEachKey(got), lastOfEachKey(want)
+		}
 		if table == "files out/closed" { // the correction window-order changes the order of these rows
 			byText := func(a, b row) int { return bytes.Compare(toJSON(w.t, a), toJSON(w.t, b)) }
 			got, want = slices.SortedFunc(slices.Values(got), byText), slices.SortedFunc(slices.Values(want), byText)
 		}
-		if table == "state limited" && w.ordersByOffset() {
+		if table == "state limited" {
 			want = parseRows(w.t, []byte(limitedByOffset.Replace(string(toJSON(w.t, want)))))
 		}
-		if d := difference(got, want, ignored); d != "" {
+		d := difference(got, want, ignored)
+		corrected := slices.Contains(correctedRows[w.name], table)
+		if d != "" && !corrected {
 			w.t.Errorf("after resuming, %s: %s", table, d)
+		} else if corrected && (d == "" || len(got) == 0) {
+			w.t.Errorf("after resuming, %s is not corrected: %s", table, got)
 		}
 	}
-	w.verify()
+	w.replay()
 }
 
 // limitedByOffset corrects the state limited, which collects ids after a shuffle. Within each resumed batch, the
@@ -147,12 +206,15 @@ var limitedByOffset = strings.NewReplacer(
 	`"b118","b116"`, `"b116","b118"`,
 )
 
-// ordersByOffset reports whether the last batch had that correction. A store that awaits a migration can lack it.
-func (w *workspace) ordersByOffset() bool {
-	entries := w.read(ledgerTable)
-	semantics, err := strconv.Atoi(string(entries[len(entries)-1]["semantics"]))
+// migratedSinceStored reports whether the ledger has a migration after the stored txid.
+func (w *workspace) migratedSinceStored() bool {
+	stored, err := strconv.Atoi(w.Txid)
 	check(w.t, err)
-	return semantics > int(seventhRelease.semantics)
+	return slices.ContainsFunc(w.read(ledgerTable), func(entry row) bool {
+		txid, err := strconv.Atoi(string(entry["txid"]))
+		check(w.t, err)
+		return txid > stored && bytes.HasPrefix(entry["migrated"], []byte(`["`))
+	})
 }
 
 // lasting leaves out the rows whose presence depends on the date: those of the windows that were already closed in the

@@ -49,12 +49,21 @@ func TestSurfaceOfTheReleases(t *testing.T) {
 func checkFacts(t *testing.T, file string, facts []string) {
 	t.Helper()
 	for _, r := range releases {
-		for want := range strings.SplitSeq(strings.TrimSpace(string(readFile(t, r.path(file)))), "\n") {
+		for _, want := range r.facts(t, file) {
 			if !slices.Contains(facts, want) {
 				t.Errorf("true of %s, but not of this tree: %s", r.commit, want)
 			}
 		}
 	}
+}
+
+// facts returns the lines that the release recorded in a file. A release that adds no fact has no such file.
+func (r *release) facts(t *testing.T, file string) []string {
+	t.Helper()
+	if _, err := os.Stat(r.path(file)); os.IsNotExist(err) && r != firstRelease {
+		return nil
+	}
+	return strings.Split(strings.TrimSpace(string(readFile(t, r.path(file)))), "\n")
 }
 
 var (
@@ -299,6 +308,7 @@ var routes = []route{
 	{pattern: "GET /api/v1/graph"},
 	{pattern: "GET /api/v1/operators"},
 	{pattern: "GET /api/v1/streams"},
+	{pattern: "GET /api/v1/waits"},
 	{pattern: "GET /api/v1/sql", query: "?q=SELECT+k,total+FROM+totals"},
 	{pattern: "POST /api/v1/sql", body: "SELECT k, total FROM totals"},
 	{pattern: "GET /api/v1/sql/rows", query: "?q=SELECT+k,total+FROM+totals"},

@@ -58,6 +58,7 @@ type manifest struct {
 type workspace struct {
 	manifest
 	t    *testing.T
+	name string // that of the fixture, such as "f7d0d45/orders-go", or empty
 	root string
 	env  []string // additional variables for the program
 
@@ -68,7 +69,7 @@ type workspace struct {
 // unpack extracts a fixture, such as "f7d0d45/orders-go", into a temporary directory.
 func unpack(t *testing.T, name string) *workspace {
 	t.Helper()
-	w := &workspace{t: t, root: t.TempDir()}
+	w := &workspace{t: t, name: name, root: t.TempDir()}
 	unpacked, err := zstd.NewReader(bytes.NewReader(readFile(t, "testdata", name+".tar.zst")))
 	check(t, err)
 	defer unpacked.Close()
@@ -155,7 +156,7 @@ func (w *workspace) verify() string {
 	return counts
 }
 
-// resume appends the remaining input and runs the pipeline, round by round. A run that needs a migration fails.
+// resume appends the remaining input and runs the pipeline, round by round. A run that needs a decision fails.
 func (w *workspace) resume() {
 	w.t.Helper()
 	for round, files := range w.Rounds {

@@ -10,12 +10,11 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/test/testenv"
@@ -109,11 +108,11 @@ func runCase(t *testing.T, seed uint64, withRows map[string]int, resident *resid
 
 type frontEnd struct {
 	name    string
-	compile func() (*released.Plan, error)
+	compile func() (*plan.Plan, error)
 }
 
 func (f frontEnd) plan() (*plan.Plan, error) {
-	pl, err := released.Unwrap(f.compile())
+	pl, err := f.compile()
 	if err == nil && len(pl.Statics) > 0 {
 		pl.Statics[0].Open = scripted.OpenTable(staticTable, nil, staticRecords())
 	}
@@ -204,7 +203,7 @@ func stateRows(t *testing.T, db *pebblestate.DB, name string) (all []string) {
 			values = append(values, must(v, err))
 		}
 		var row []any
-		for _, v := range must(agg.Results(values, stored.Value)) {
+		for _, v := range must(aggcell.Results(values, stored.Value)) {
 			switch v.Kind() {
 			case value.Null:
 				row = append(row, nil)

@@ -11,14 +11,13 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/change/decide"
+	"github.com/tridentd/tridentd/internal/change/definition"
+	"github.com/tridentd/tridentd/internal/change/migrate"
+	"github.com/tridentd/tridentd/internal/change/plandiff"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/plandiff"
-	"github.com/tridentd/tridentd/internal/plan/released"
-	"github.com/tridentd/tridentd/internal/runtime/decide"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
-	"github.com/tridentd/tridentd/internal/runtime/migrate"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/spec"
 	"github.com/tridentd/tridentd/txstate"
@@ -75,7 +74,7 @@ func migrateCase(t *testing.T, seed uint64, done map[string]int) {
 		const step = "      - keep: [id, g, v, at]\n"
 		pl = m.compile(strings.ReplaceAll(text, step, "      - filter: id == id\n"+step))
 	}
-	target := must(datadir.NewTarget(engine.Wrap(released.Of(pl)), m.root))
+	target := must(datadir.NewTarget(engine.Wrap(pl), m.root))
 	if !o.Accept {
 		o.Rebuild = m.derivable(target)
 		if o.Rebuild == nil {
@@ -89,7 +88,7 @@ func migrateCase(t *testing.T, seed uint64, done map[string]int) {
 		if len(o.Backfill) == 0 {
 			return
 		}
-		target = must(datadir.NewTarget(engine.Wrap(released.Of(pl)), m.root))
+		target = must(datadir.NewTarget(engine.Wrap(pl), m.root))
 		if m.needsPrunedFields(target, o) {
 			done[refused]++
 			return

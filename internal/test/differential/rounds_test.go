@@ -12,7 +12,6 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/spec"
 )
 
@@ -58,7 +57,7 @@ func callsOfSecondBatch(t *testing.T, pl *plan.Plan, n int) (calls []call) {
 
 // overTables returns the plan of streams over the Debezium tables a and b.
 func overTables(streams string) *plan.Plan {
-	return must(released.Unwrap(must(spec.Parse("rounds.yaml", []byte(`pipeline: rounds
+	return must(must(spec.Parse("rounds.yaml", []byte(`pipeline: rounds
 sources:
   a_events: {file: {paths: [a.jsonl]}, decode: debezium, types: {id: int, g: int, v: int, d: decimal}}
   b_events: {file: {paths: [b.jsonl]}, decode: debezium, types: {id: int, g: int, v: int, d: decimal}}
@@ -66,7 +65,7 @@ states:
   a: {latest: {from: a_events, key: id}}
   b: {latest: {from: b_events, key: id}}
 streams:
-  `+streams+"\n"), spec.Options{})).Plan()))
+  `+streams+"\n"), spec.Options{})).Plan())
 }
 
 func TestRoundTripsOfABatch(t *testing.T) {
@@ -123,7 +122,7 @@ func goTables(keyed bool) *plan.Plan {
 			engine.AggregateAll(updates, name+"_sums", agg.Count[counted]("n"))
 		}
 	}
-	return must(released.Unwrap(p.Plan()))
+	return must(p.Plan())
 }
 
 func TestIndependentExchangesInGoShareARound(t *testing.T) {

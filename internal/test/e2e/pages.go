@@ -65,7 +65,13 @@ func (s *Terminal) FollowPage(page, without string, run func(command string) (ou
 	if err != nil {
 		s.T.Fatal(err)
 	}
-	for _, block := range fencedBlock.FindAllStringSubmatch(string(text), -1) {
+	s.FollowText(string(text), without, run)
+}
+
+// FollowText is FollowPage for the text of a page.
+func (s *Terminal) FollowText(text, without string, run func(command string) (output string)) {
+	s.T.Helper()
+	for _, block := range fencedBlock.FindAllStringSubmatch(text, -1) {
 		if without != "" && regexp.MustCompile(without).MatchString(block[2]) {
 			continue
 		}

@@ -151,10 +151,8 @@ func (r *Replicated) Repeat(ctx context.Context, pause time.Duration, f func(*pg
 // Until waits until a condition holds.
 func (r *Replicated) Until(what string, holds func() bool) {
 	r.T.Helper()
-	for deadline := time.Now().Add(Patience); !holds(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			r.T.Fatalf("not within %s: %s", Patience, what)
-		}
+	if !poll(holds) {
+		r.T.Fatalf("not within %s: %s", Patience, what)
 	}
 }
 

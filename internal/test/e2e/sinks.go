@@ -5,7 +5,9 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/tridentd/tridentd/internal/test/aged"
 	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/txstate"
 )
 
 // SalesTable declares the table of SalesJob.
@@ -24,13 +26,10 @@ func (j *Job) Sells(file string, rows ...string) {
 	j.Put("sales"+file+".csv", "id,shop,item,units,at\n"+Lines(rows...))
 }
 
-// OldWay is part of the warning about a sink that has not been corrected.
-const OldWay = "keeps computing them the old way"
-
-// PredateSinkCorrections makes the stored definition look like one of d8447103.
+// PredateSinkCorrections makes the store look like one of d8447103.
 func (j *Job) PredateSinkCorrections() {
 	j.T.Helper()
-	j.RemoveFromDefinition("sink_forms")
+	aged.Store(j.T, j.Store(), j.Name, txstate.Semantics4, aged.Members{"sink_forms": nil})
 }
 
 // RemoveFromDefinition deletes a member of the stored definition, as if an earlier release had written that.
@@ -53,7 +52,7 @@ func (j *Job) RemoveFromDefinition(member string) {
 	}
 }
 
-// CheckKeyCorrection takes a sink with the key of d8447103 through an edit and its migration. holds checks the keys in
+// CheckKeyCorrection takes a sink with the key of d8447103 through both remedies of its refusal. holds checks the keys in
 // the destination: first the items jam and tea, then those of shop north without jam.
 func CheckKeyCorrection(t *testing.T, setting, options string, holds func(j *Job, corrected bool)) {
 	j := SalesJob(t, setting, "CREATE TABLE north WITH ("+options+`, key = 'item') AS
@@ -62,18 +61,19 @@ func CheckKeyCorrection(t *testing.T, setting, options string, holds func(j *Job
 	j.Replace(", key = 'item'", "")
 	j.PredateSinkCorrections()
 
-	j.Add("CREATE MATERIALIZED VIEW ids AS SELECT id FROM sales;")
-	j.Succeeds("migrate")
-	j.Succeeds("migrate", "--rebuild", "ids")
+	j.Tells(j.Run(4), "key = 'item'", "--rebuild north")
+
+	j.Replace(options, options+", key = 'item'")
 	j.Sells("2", "4,north,tea,1,2026-03-03T12:00:00Z")
-	j.Tells(j.Run(0), OldWay, "sink-keys", "--rebuild north")
-	j.Succeeds("replay", "--verify", "--min-batches", "1")
+	j.Run(0)
+	j.Replace(", key = 'item'", "")
+	j.PredateSinkCorrections()
 	holds(j, false)
 
 	j.Succeeds("migrate", "--rebuild", "north")
 	j.Succeeds("migrate", "--rebuild", "north") // the old keys are still to be deleted
 	j.Sells("3", "2,south,jam,5,2026-03-02T15:00:00Z")
-	j.Lacks(j.Run(0), OldWay)
+	j.Run(0)
 	j.Succeeds("replay", "--verify", "--min-batches", "1")
 	holds(j, true)
 }

@@ -23,17 +23,31 @@ func (j *Job) Status() (st server.Status, ok bool) {
 	return st, err == nil
 }
 
+// poll checks a condition until it holds, and returns false if that takes longer than Patience. A check may run a command
+// or connect to a server, which takes CPU time from what it waits for. So the pauses grow with the time that has passed.
+func poll(holds func() bool) bool {
+	const shortest, longest = 10 * time.Millisecond, 100 * time.Millisecond
+	began := time.Now()
+	for !holds() {
+		waited := time.Since(began)
+		if waited > Patience {
+			return false
+		}
+		time.Sleep(min(max(waited/8, shortest), longest))
+	}
+	return true
+}
+
 // Await waits until a running job's status is as wanted.
 func (j *Job) Await(what string, ok func(st *server.Status) bool) {
 	j.T.Helper()
-	for deadline := time.Now().Add(Patience); ; time.Sleep(10 * time.Millisecond) {
-		st, answered := j.Status()
-		if answered && ok(&st) {
-			return
-		}
-		if time.Now().After(deadline) {
-			j.T.Fatalf("not within %s: %s; status %+v", Patience, what, st)
-		}
+	var st server.Status
+	isWanted := func() (answered bool) {
+		st, answered = j.Status()
+		return answered && ok(&st)
+	}
+	if !poll(isWanted) {
+		j.T.Fatalf("not within %s: %s; status %+v", Patience, what, st)
 	}
 }
 
@@ -70,10 +84,8 @@ func (j *Job) AwaitState(state string, want ...string) {
 // Eventually waits for a condition that the job's status doesn't tell.
 func (j *Job) Eventually(ok func() bool) {
 	j.T.Helper()
-	for deadline := time.Now().Add(Patience); !ok(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			j.T.Fatalf("not within %s", Patience)
-		}
+	if !poll(ok) {
+		j.T.Fatalf("not within %s", Patience)
 	}
 }
 

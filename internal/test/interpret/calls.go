@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
@@ -55,11 +55,11 @@ func (e *evaluation) call(c algebra.Call, rows []row) value.Value {
 	case fn == aggfunc.Max, fn == aggfunc.MaxBy:
 		return values[len(values)-1]
 	}
-	totals := agg.NewTotals(c.Fn, c.Args[0].Type.Kind.String())
+	totals := aggcell.NewTotals(c.Fn, c.Args[0].Type.Kind.String())
 	for _, v := range values {
 		e.fail(totals.Add(v, false))
 	}
-	results, err := agg.Results(nil, totals.AppendCell(nil))
+	results, err := aggcell.Results(nil, totals.AppendCell(nil))
 	if err != nil {
 		e.fail(err)
 		return value.NullValue()

@@ -15,7 +15,7 @@ import (
 var pure = []string{
 	"agg", "batch", "codec", "coordinator", "decimal", "emitter", "spec", "state", "txstate", "window",
 	"internal/base/", "internal/format/", "internal/plan/", "internal/compile/", "internal/op/", "internal/lang/",
-	"internal/runtime/",
+	"internal/runtime/", "internal/change/", "internal/cluster/remote", "internal/upgrade/",
 }
 
 // ordered are the packages that may use a clock, but in which the order of a map's keys must not show either.
@@ -25,7 +25,7 @@ var ordered = []string{"emitter/file", "emitter/gen", "engine", "pebblestate/"}
 var exempt = []string{
 	// These deal with processes and the operating system, not with results.
 	"internal/base/fswatch", "internal/base/malloc", "internal/base/platform", "internal/base/scratch",
-	"internal/runtime/cluster", "internal/runtime/notice", "internal/runtime/reconcile", "internal/runtime/run",
+	"internal/runtime/notice", "internal/runtime/reconcile", "internal/runtime/run",
 
 	"internal/base/keytable", // its hashes are seeded, and its order is that of insertion
 	"internal/op/optest",     // generates test input
@@ -312,6 +312,8 @@ func TestTheRulesFind(t *testing.T) {
 		rule func(*checked) []finding
 		src  string
 	}{
+		"semantics values":    {semanticsValues, semanticsValuesSample},
+		"particular versions": {particularVersions, particularVersionsSample},
 		"map order": {mapOrder, `package sample
 
 import (

@@ -2,6 +2,7 @@
 //
 //   - which package may import which, inside and outside this module (imports_test.go has the table);
 //   - map order, the wall clock and random sources have no way into results;
+//   - operators, planners, front ends and decoders see no semantics version, and only the upgrade names one;
 //   - an if or a switch does not begin with a statement that is not part of its condition;
 //   - no marks of unfinished work, addresses of package registries or paths of one machine in any file;
 //   - links between the documents lead somewhere.

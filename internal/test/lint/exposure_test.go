@@ -16,12 +16,15 @@ import (
 	"testing/fstest"
 )
 
-// disclaimer matches the doc comment of a declaration that other modules are told not to use.
-var disclaimer = regexp.MustCompile(`Deprecated:|this module's own use|not part of the supported API`)
+// disclaimer matches a doc comment that tells users to stay away from a declaration.
+var disclaimer = regexp.MustCompile(`Deprecated:|(module's|tridentd's) own (use|packages)|not part of the supported API`)
 
-// exposures checks that a package can be used from its documentation, which does not show internal packages. An
-// exported declaration may mention an internal type only if it has a disclaimer, or if it is an alias or a function
-// type whose comment names every exported field and method of that type.
+// onlyListed is the sentence with which an alias of a large internal type limits what users may rely on.
+var onlyListed = regexp.MustCompile(`Only the members listed t?here are supported`)
+
+// exposures checks that a package exports only what users call, and can be used from its documentation, which does not
+// show internal packages. No exported declaration has a disclaimer. One may mention an internal type only if it is an
+// alias or a function type whose comment names every exported field and method of that type, or matches onlyListed.
 type exposures struct {
 	root     fs.FS
 	fset     *token.FileSet
@@ -80,20 +83,26 @@ func (e *exposures) checkSpecs(internal map[string]string, d *ast.GenDecl) {
 				e.check(internal, s.Name, d.Doc.Text()+s.Doc.Text(), s.Type, s.Assign.IsValid() || isFunc)
 			}
 		case *ast.ValueSpec:
-			if s.Names[0].IsExported() && s.Type != nil {
+			if s.Names[0].IsExported() {
 				e.check(internal, s.Names[0], d.Doc.Text()+s.Doc.Text(), s.Type, false)
 			}
 		}
 	}
 }
 
-func (e *exposures) check(internal map[string]string, name *ast.Ident, doc string, typ ast.Node, mayList bool) {
-	if disclaimer.MatchString(strings.Join(strings.Fields(doc), " ")) {
-		return
-	}
+func (e *exposures) check(internal map[string]string, name *ast.Ident, doc string, typ ast.Expr, mayList bool) {
 	report := func(format string, args ...any) {
 		at := fmt.Sprintf("%s: %s ", e.fset.Position(name.Pos()), name)
 		e.findings = append(e.findings, at+fmt.Sprintf(format, args...))
+	}
+	refuseDisclaimer := func(doc string) {
+		if found := disclaimer.FindString(oneLine(doc)); found != "" {
+			report("says %q: delete it, or move it to an internal package", found)
+		}
+	}
+	refuseDisclaimer(doc)
+	if typ == nil || mayList && onlyListed.MatchString(oneLine(doc)) {
+		return
 	}
 	var visit func(ast.Node) bool
 	visit = func(n ast.Node) bool {
@@ -101,7 +110,8 @@ func (e *exposures) check(internal map[string]string, name *ast.Ident, doc strin
 		case *ast.StructType:
 			for _, f := range n.Fields.List {
 				visible := len(f.Names) == 0 || slices.ContainsFunc(f.Names, (*ast.Ident).IsExported)
-				if visible && !disclaimer.MatchString(f.Doc.Text()+f.Comment.Text()) {
+				if visible {
+					refuseDisclaimer(f.Doc.Text() + f.Comment.Text())
 					ast.Inspect(f.Type, visit)
 				}
 			}
@@ -109,6 +119,7 @@ func (e *exposures) check(internal map[string]string, name *ast.Ident, doc strin
 		case *ast.InterfaceType:
 			for _, m := range n.Methods.List {
 				if len(m.Names) == 0 || m.Names[0].IsExported() {
+					refuseDisclaimer(m.Doc.Text() + m.Comment.Text())
 					ast.Inspect(m.Type, visit)
 				}
 			}
@@ -119,7 +130,7 @@ func (e *exposures) check(internal map[string]string, name *ast.Ident, doc strin
 				break
 			}
 			if !mayList {
-				report("exposes %s.%s: use a documented alias, or say that it is for this module's own use", pkg, n.Sel)
+				report("exposes %s.%s: use a documented alias, or see package unexported", pkg, n.Sel)
 				break
 			}
 			for _, member := range e.members(internal[pkg.Name], n.Sel.Name) {
@@ -132,6 +143,8 @@ func (e *exposures) check(internal map[string]string, name *ast.Ident, doc strin
 	}
 	ast.Inspect(typ, visit)
 }
+
+func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
 
 // members lists the exported fields and methods of a type. A struct embedded from its own package is expanded.
 func (e *exposures) members(dir, typ string) (names []string) {
@@ -211,14 +224,18 @@ func TestSupportedPackagesCanBeUsedFromTheirDocs(t *testing.T) {
 
 func TestWhichDeclarationsExposeInternalTypes(t *testing.T) {
 	for decl, exposes := range map[string]bool{
-		"func F() *q.T":                    true,
-		"func f() *q.T":                    false,
-		"// Deprecated: no.\nfunc F() q.T": false,
-		"type S struct{ A []q.T }":         true,
-		"type S struct{ a q.T }":           false,
-		"type I interface{ M(q.T) }":       true,
-		"// It has A.\ntype T = q.T":       true,
-		"// It has A and M.\ntype T = q.T": false,
+		"func F() *q.T":                   true,
+		"func f() *q.T":                   false,
+		"// Deprecated: no.\nconst C = 1": true,
+		"// It is for this module's\n// own use.\nfunc F()":            true,
+		"type S struct{\nA int // not part of the supported API\n}":    true,
+		"// Only the members listed here are supported.\ntype T = q.T": false,
+		"// Only the members listed here are supported.\nfunc F() q.T": true,
+		"type S struct{ A []q.T }":                                     true,
+		"type S struct{ a q.T }":                                       false,
+		"type I interface{ M(q.T) }":                                   true,
+		"// It has A.\ntype T = q.T":                                   true,
+		"// It has A and M.\ntype T = q.T":                             false,
 	} {
 		e := exposures{fset: token.NewFileSet(), root: fstest.MapFS{
 			"p/p.go":          {Data: []byte("package p\nimport \"" + module + "/internal/q\"\n" + decl)},

@@ -2,6 +2,7 @@ package lint
 
 import (
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -10,6 +11,26 @@ import (
 // folders are those of internal/, from low to high. A package must not depend on a higher folder, whether directly or
 // through a public package.
 var folders = []string{"base", "format", "client", "plan", "compile", "op", "lang", "runtime", "operate", "test"}
+
+// layerOf places the packages of the folders that are cut by concept. Each obeys the rules of one of the folders above.
+// The longest matching path applies.
+var layerOf = map[string]string{
+	"internal/change":                  "runtime",
+	"internal/change/plantext":         "format",
+	"internal/change/changeplan":       "plan",
+	"internal/change/fillplan":         "plan",
+	"internal/change/plandiff":         "plan",
+	"internal/change/continuity":       "compile",
+	"internal/change/succession":       "compile",
+	"internal/change/relayout":         "op",
+	"internal/cluster":                 "runtime",
+	"internal/cluster/fabric":          "client",
+	"internal/server":                  "base",
+	"internal/upgrade/misread":         "base",
+	"internal/upgrade/misread/columns": "op",
+	"internal/upgrade/queries":         "compile",
+	"internal/upgrade":                 "runtime",
+}
 
 // ceilings says for public packages which is the highest folder that they may depend on. Package engine wraps the
 // runtime, and the operations are built on top of both.
@@ -50,7 +71,7 @@ var owners = map[string][]string{
 	pebble:                      {"pebblestate", "internal/operate/scripted", "replay/replaytest"},
 	"github.com/twmb/franz-go":  {"connect/kafka", "connect/schema", "daemon", "emitter/kafka", "internal/client/kafkaconn", "sink/kafkasink", "txstate/kafkagroup", "txstate/kafkajournal"},
 	"github.com/jcmturner":      {"emitter/kafka"},
-	"github.com/go-zookeeper":   {"internal/client/zkconn", "migrate/storm", "txstate/zkstore"},
+	"github.com/go-zookeeper":   {"internal/client/zkconn", "internal/client/storm/stormzk", "txstate/zkstore"},
 	"github.com/jackc/pgx":      {"internal/client/pgsource", "internal/client/sqldb", "internal/operate/pgserve", "internal/operate/pgvalue"},
 	"modernc.org/sqlite":        {"internal/client/sqlitedb"},
 	"github.com/redis/go-redis": {"internal/client/redisdb"},
@@ -82,10 +103,11 @@ var owners = map[string][]string{
 	"github.com/sqlc-dev/oliphant/ast":    {"internal/lang/sql", "internal/operate/adhoc", "internal/operate/pgcatalog", "internal/operate/pgserve"},
 
 	// Commands and metrics.
-	prometheus:                   {"admin", "engine", "internal/operate", "internal/runtime/run", "server"},
-	"github.com/spf13":           {"daemon", "internal/operate"},
-	"github.com/mattn/go-isatty": {"internal/operate"},
-	"github.com/vbauerster/mpb":  {"internal/operate"},
+	prometheus:                      {"admin", "engine", "internal/operate", "internal/runtime/run", "internal/server"},
+	"github.com/spf13":              {"daemon", "internal/operate"},
+	"github.com/mattn/go-isatty":    {"internal/operate"},
+	"github.com/mattn/go-runewidth": {"internal/operate", "spec/spectest"},
+	"github.com/vbauerster/mpb":     {"internal/operate"},
 
 	// Test kits.
 	"github.com/cockroachdb/datadriven": {"coordinator/coordtest"},
@@ -110,8 +132,13 @@ func isLibrary(path string) bool {
 	return strings.Contains(host, ".") && !within(path, module)
 }
 
-// height is the index of a package's folder in folders, or -1.
+// height is the index of a package's layer in folders, or -1.
 func height(name string) int {
+	for dir := name; dir != "."; dir = filepath.Dir(dir) {
+		if layer, ok := layerOf[dir]; ok {
+			return slices.Index(folders, layer)
+		}
+	}
 	return slices.IndexFunc(folders, func(folder string) bool { return within(name, "internal/"+folder) })
 }
 
@@ -151,7 +178,7 @@ func (g graph) faults(name string) (all []string) {
 		if ceiling, ok := ceilings[name]; ok && height(dep) > slices.Index(folders, ceiling) {
 			all = append(all, "may not depend on "+dep+", which is above internal/"+ceiling)
 		}
-		if dep == "engine" && within(name, "internal/runtime") {
+		if dep == "engine" && height(name) == slices.Index(folders, "runtime") {
 			all = append(all, "may not depend on engine, which wraps the runtime")
 		}
 	}
@@ -203,6 +230,9 @@ func TestWhichImportsAreRefused(t *testing.T) {
 		{"internal/operate/a", module + "/spec", false},
 		{"internal/runtime/a", module + "/engine", true},
 		{"internal/operate/a", module + "/engine", false},
+		{"internal/change/migrate", module + "/engine", true},
+		{"internal/change/plandiff", module + "/internal/change/migrate", true},
+		{"internal/change/migrate", module + "/internal/change/plandiff", false},
 		{"engine", module + "/internal/runtime/a", false},
 		{"engine", module + "/internal/operate/a", true},
 		{"internal/lang/sql", module + "/internal/lang/yaml/steps", true},

@@ -24,10 +24,10 @@ var (
 		"cockroachdb", "DataDog/zstd", "RaduBerinde", "getsentry/sentry-go", "gogo/protobuf", "golang.org/x/exp",
 		"golang/snappy", "klauspost/compress", "kr/pretty", "kr/text", "minio/minlz", "pkg/errors", "rogpeppe/go-internal",
 	})
-	libCommands = library{
-		"spf13", "inconshreveable/mousetrap", "vbauerster", "VividCortex/ewma", "acarl005/stripansi", "clipperhouse/uax29",
-		"mattn/go-runewidth",
-	}
+	libTextWidth = library{"mattn/go-runewidth", "clipperhouse/uax29"}
+	libCommands  = slices.Concat(libTextWidth, library{
+		"spf13", "inconshreveable/mousetrap", "vbauerster", "VividCortex/ewma", "acarl005/stripansi",
+	})
 
 	libKafka     = library{"twmb/franz-go", "klauspost/compress", "pierrec/lz4"}
 	libKerberos  = library{"jcmturner", "hashicorp/go-uuid", "golang.org/x/crypto", "golang.org/x/net"}
@@ -99,7 +99,6 @@ var mayLink = map[string][]library{
 	"emitter/kafka":            {libKafka, libKerberos, libOAuth},
 	"engine":                   {libPebble},
 	"engine/enginetest":        {libPebble},
-	"migrate/storm":            {libZooKeeper},
 	"pebblestate":              {libPebble},
 	"replay":                   {libPebble},
 	"replay/replaytest":        {libPebble},
@@ -111,7 +110,7 @@ var mayLink = map[string][]library{
 	"sink/storesink":           {libProtobuf}, // for the shapes of messages
 	"sink/storesink/storetest": {libProtobuf},
 	"spec":                     {libPipelineFiles},
-	"spec/spectest":            {libPebble, libPipelineFiles},
+	"spec/spectest":            {libPebble, libPipelineFiles, libTextWidth},
 	"state/redisstate":         {libRedis},
 	"state/sqlstate":           {libPostgres, libSQLite},
 	"txstate/kafkagroup":       {libKafka},

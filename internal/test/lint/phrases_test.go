@@ -15,7 +15,7 @@ import (
 var servesAllLanguages = []string{
 	"connect", "emitter", "pebblestate", "savepoint", "sink", "txstate", "internal/base", "internal/client",
 	"internal/format", "internal/op", "internal/plan", "internal/runtime", "internal/lang/decl",
-	"internal/operate/backend", "internal/operate/datadir",
+	"internal/operate/backend", "internal/operate/datadir", "internal/change", "internal/cluster", "internal/upgrade",
 }
 
 var (

@@ -16,7 +16,6 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/notice"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/sink"
@@ -98,14 +97,6 @@ func (r *trial) collect(_ string, out *sink.Output) {
 	}
 }
 
-// recordedByVersion7 gives the first n batches the semantics under which tables ignored their readers.
-func (r *trial) recordedByVersion7(n int) *trial {
-	for i := range n {
-		r.input.Batches[i].Semantics = txstate.Semantics7
-	}
-	return r
-}
-
 // expect checks the number of late rows, and that each of the orders has found the rule of its day.
 func (r *trial) expect(late int64, orders ...time.Duration) {
 	r.Helper()
@@ -140,9 +131,6 @@ func TestAnIdleTableFollowsItsReader(t *testing.T) {
 		if found := newTrial(t, pl, steps[:2]...).run().found; len(found) > 0 {
 			t.Errorf("before the table is idle: %v", found)
 		}
-		if found := newTrial(t, pl, steps...).recordedByVersion7(4).run().found; len(found) > 0 {
-			t.Errorf("under the old semantics: %v", found)
-		}
 	})
 }
 
@@ -164,7 +152,6 @@ func TestATableDoesNotRaiseAnIdleReader(t *testing.T) {
 			r := newTrial(t, pl, steps...).run()
 			r.expect(0, time.Hour, 2*time.Hour, 3*time.Hour)
 			r.compareWithCluster()
-			newTrial(t, pl, steps...).recordedByVersion7(4).run().expectLate()
 		})
 	}
 	t.Run("unless an operator reads the records of both", func(t *testing.T) {
@@ -203,19 +190,6 @@ func TestTheHistoryWaitsForItsReader(t *testing.T) {
 func TestAWeeksBacklog(t *testing.T) {
 	orders := every(3*time.Second, 201_600)
 	newTrial(t, inFile(t, "p.yaml", yamlText), backlog(orders)...).run().expect(0, orders...)
-}
-
-// The first new batch releases an order whose version is older than the cutoff, while it writes that key.
-func TestAnUpgradeKeepsTheOldCutoff(t *testing.T) {
-	steps := []scripted.Step{
-		batchOf("orders", time.Hour), batchOf("rules", every(day, 6)...),
-		batchOf("rules", 6*day), batchOf("rules", 7*day), batchOf("rules", 8*day),
-		batchOf("orders", 4*day-time.Second, 4*day, 5*day),
-	}
-	for _, pl := range []*plan.Plan{inGo(t, appended), inFile(t, "p.yaml", yamlText)} {
-		newTrial(t, pl, steps...).recordedByVersion7(2).run().expect(1, time.Hour, 4*day, 5*day)
-		newTrial(t, pl, steps...).recordedByVersion7(7).run().expect(3, time.Hour)
-	}
 }
 
 func TestTheHistoryIsTrimmedOnceItsReaderHasCaughtUp(t *testing.T) {
@@ -257,7 +231,7 @@ func TestValidateNamesAReaderWithoutEventTime(t *testing.T) {
 	from := func(name string) events { return engine.From(p, name, file.Paths(name), codec.JSON[event]()) }
 	table := engine.Latest(from("rules").EventTime(event.time, 0), "rule", event.key).History(day)
 	engine.To(updating(from("orders"), table), "out", filesink.JSON[priced]("out"))
-	untimed, err := released.Unwrap(p.Plan())
+	untimed, err := p.Plan()
 	check(t, err)
 	for _, c := range []struct {
 		plan  *plan.Plan

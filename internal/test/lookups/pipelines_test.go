@@ -9,7 +9,6 @@ import (
 	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/sink/filesink"
 	"github.com/tridentd/tridentd/spec"
 )
@@ -53,7 +52,7 @@ func inGo(t *testing.T, lookUp func(events, rules) engine.Stream[priced]) *plan.
 	}
 	table := engine.Latest(from("rules"), "rule", event.key).History(day)
 	engine.To(lookUp(from("orders"), table), "out", filesink.JSON[priced]("out"))
-	pl, err := released.Unwrap(p.Plan())
+	pl, err := p.Plan()
 	check(t, err)
 	return pl
 }
@@ -128,7 +127,7 @@ func inFile(t *testing.T, name, text string, edits ...string) *plan.Plan {
 	t.Helper()
 	p, err := spec.Parse(name, []byte(strings.NewReplacer(edits...).Replace(text)), spec.Options{})
 	check(t, err)
-	pl, err := released.Unwrap(p.Plan())
+	pl, err := p.Plan()
 	check(t, err)
 	return pl
 }

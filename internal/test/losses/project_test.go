@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/daemon"
-	"github.com/tridentd/tridentd/internal/plan/changeplan"
+	"github.com/tridentd/tridentd/internal/change/changeplan"
 )
 
 // project is a pipeline over files in a directory. Its sinks write to the subdirectory out.

@@ -18,7 +18,7 @@ import (
 // have frames in transit.
 func TestClusterReadsLargeRecordsAfterSmallOnes(t *testing.T) {
 	if !testenv.Full() {
-		t.Skip("only a full run checks the peak; internal/runtime/cluster tests the size of the batches")
+		t.Skip("only a full run checks the peak; internal/cluster tests the size of the batches")
 	}
 	const partitions, small, large = 12, 60_000, 15_000
 	broker := must(kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(partitions, "t")))

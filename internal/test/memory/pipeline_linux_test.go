@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/daemon"
-	"github.com/tridentd/tridentd/internal/base/quiet"
+	"github.com/tridentd/tridentd/internal/base/logging"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
@@ -45,7 +45,7 @@ func TestMain(m *testing.M) {
 	_, err = fmt.Sscan(string(must(os.ReadFile("/proc/self/statm"))), &pages)
 	size := must(pages, err)*uint64(os.Getpagesize()) + uint64(margin*limit) + reserved
 	must(0, syscall.Setrlimit(syscall.RLIMIT_AS, &syscall.Rlimit{Cur: size, Max: size}))
-	quiet.Libraries()
+	logging.SilenceLibraries()
 	code := daemon.Execute(context.Background(), os.Args[1:], os.Stdout, os.Stderr)
 	must(0, os.WriteFile(peakFile(os.Getpid()), fmt.Append(nil, must(testenv.PeakMemory())), 0o600))
 	os.Exit(code)

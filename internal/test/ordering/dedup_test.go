@@ -13,7 +13,6 @@ import (
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/query"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 const dedupInSQL = `
@@ -39,7 +38,7 @@ sinks:
 
 // eachDedup runs a test for a dedup by account with a TTL of a minute, in each language. passed returns the numbers of
 // the events that pass.
-func eachDedup(t *testing.T, test func(t *testing.T, passed func([]scripted.Step, txstate.Semantics) []int)) {
+func eachDedup(t *testing.T, test func(t *testing.T, passed func([]scripted.Step) []int)) {
 	inGo := compile(func(s events) {
 		engine.To(engine.Dedup(s, "firsts", account, engine.TTL(time.Minute)), "sink", target{})
 	})
@@ -52,8 +51,8 @@ func eachDedup(t *testing.T, test func(t *testing.T, passed func([]scripted.Step
 		"Go":   {inGo, "%d"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			test(t, func(steps []scripted.Step, semantics txstate.Semantics) (numbers []int) {
-				for _, record := range run(t, c.plan, steps, semantics)["sink/"] {
+			test(t, func(steps []scripted.Step) (numbers []int) {
+				for _, record := range run(t, c.plan, steps)["sink/"] {
 					var n int
 					must(fmt.Sscanf(record, c.format, &n))
 					numbers = append(numbers, n)
@@ -96,14 +95,11 @@ func TestDedupPassesAnEarlierRecordOutsideItsTTL(t *testing.T) {
 		sentTo(1, at(4, 10)),
 		sentTo(1, at(5, 69), at(6, 70), at(7, 251), at(8, 250)), // just within a TTL of another, and just outside
 	}
-	eachDedup(t, func(t *testing.T, passed func([]scripted.Step, txstate.Semantics) []int) {
+	eachDedup(t, func(t *testing.T, passed func([]scripted.Step) []int) {
 		for _, steps := range [][]scripted.Step{live, {together(live...)}} {
-			if got, want := passed(steps, txstate.CurrentSemantics), []int{1, 2, 6, 8}; !slices.Equal(got, want) {
+			if got, want := passed(steps), []int{1, 2, 6, 8}; !slices.Equal(got, want) {
 				t.Errorf("in %d batches: got %v, want %v", len(steps), got, want)
 			}
-		}
-		if got := passed(live, txstate.Semantics8); !slices.Equal(got, []int{1}) {
-			t.Errorf("version 8 passes %v, so its batches would not replay", got)
 		}
 	})
 }
@@ -128,8 +124,8 @@ func TestDedupRemembersManyTimesOfAKey(t *testing.T) {
 		sentTo(0, ahead...), sentTo(1, behind...), sentTo(2, retries[:times/2]...), sentTo(2, retries[times/2:]...),
 		{Watermark: scripted.Clock},
 	}
-	eachDedup(t, func(t *testing.T, passed func([]scripted.Step, txstate.Semantics) []int) {
-		if got := passed(steps, txstate.CurrentSemantics); !slices.Equal(got, want) {
+	eachDedup(t, func(t *testing.T, passed func([]scripted.Step) []int) {
+		if got := passed(steps); !slices.Equal(got, want) {
 			t.Errorf("got %v, want the numbers below %d", got, times)
 		}
 	})

@@ -9,7 +9,6 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 // The watermark that releases the second event from an OVER window is more than a TTL beyond the first.
@@ -26,19 +25,16 @@ func TestDedupDropsARepeatThatHasWaitedForTheWatermark(t *testing.T) {
 			engine.To(engine.Dedup(throughOver(s, "counts"), "firsts", account, engine.TTL(time.Minute)), "sink", target{})
 		}),
 	} {
-		passed := func(steps []scripted.Step, semantics txstate.Semantics) (numbers []string) {
-			for _, record := range run(t, pl, steps, semantics)["sink/"] {
+		passed := func(steps []scripted.Step) (numbers []string) {
+			for _, record := range run(t, pl, steps)["sink/"] {
 				numbers = append(numbers, strings.Trim(record, `{"n:}`))
 			}
 			return numbers
 		}
 		for _, steps := range [][]scripted.Step{live, atOnce} {
-			if got, want := passed(steps, txstate.CurrentSemantics), []string{"1", "3"}; !slices.Equal(got, want) {
+			if got, want := passed(steps), []string{"1", "3"}; !slices.Equal(got, want) {
 				t.Errorf("%s, in %d batches: got %v, want %v", name, len(steps), got, want)
 			}
-		}
-		if got := passed(live, txstate.Semantics8); len(got) != 3 {
-			t.Errorf("%s: version 8 passes %v, so its batches would not replay", name, got)
 		}
 	}
 }

@@ -6,10 +6,8 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/plan/roworder"
 	"github.com/tridentd/tridentd/spec"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 func parse(t *testing.T, name, text string) *plan.Plan {
@@ -18,7 +16,7 @@ func parse(t *testing.T, name, text string) *plan.Plan {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return must(released.Unwrap(p.Plan()))
+	return must(p.Plan())
 }
 
 // observers has a place for the steps that the even events take. Scripted runs open no source and no sink.
@@ -93,7 +91,7 @@ func TestSinksInSQL(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			pl := parse(t, "order.sql", fmt.Sprintf(sqlSink, query))
-			got := run(t, pl, backlog(100, func(int) int { return 0 }), txstate.CurrentSemantics)
+			got := run(t, pl, backlog(100, func(int) int { return 0 }))
 			checkSequence(t, got["sink/0"], `{"n":%d,"account":0}`, 100)
 		})
 	}

@@ -14,10 +14,8 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/filesink"
-	"github.com/tridentd/tridentd/txstate"
 	"github.com/tridentd/tridentd/window"
 )
 
@@ -32,7 +30,7 @@ func compile(build func(events)) *plan.Plan {
 	p := engine.New("order")
 	in := engine.From(p, "events", file.Paths("unused"), codec.JSON[event]())
 	build(in.EventTime(func(e event) time.Time { return e.At }, time.Second))
-	return must(released.Unwrap(p.Plan()))
+	return must(p.Plan())
 }
 
 // target writes the numbers of events, with their accounts as keys if keyed is set.
@@ -99,12 +97,8 @@ func TestCoveredWithdrawalsAreAccepted(t *testing.T) {
 				engine.To(declined, "declined", target{})
 			})
 			steps := backlog(200, func(n int) int { return n / 2 })
-			if got := run(t, pl, steps, txstate.CurrentSemantics); len(got["declined/"]) != 0 || len(got["out"]) != 100 {
+			if got := run(t, pl, steps); len(got["declined/"]) != 0 || len(got["out"]) != 100 {
 				t.Errorf("%d accounts have declined %v", len(got["out"]), got["declined/"])
-			}
-			old := len(run(t, pl, steps, txstate.Semantics7)["declined/"])
-			if old == 0 || name == "call" && old != 100 {
-				t.Errorf("a batch of version 7 declines %d withdrawals, so it has not kept its order", old)
 			}
 		})
 	}
@@ -144,7 +138,7 @@ func TestRowsOfOneRecordGoByBranchAndThenByEmission(t *testing.T) {
 		}
 		engine.To(engine.Merge(relay(pair(0)), pair(2), call(pair(4))), "sink", target{keyed: true})
 	})
-	checkSequence(t, run(t, pl, backlog(100, threeAccounts), txstate.CurrentSemantics)["sink/0"], "%d", 600)
+	checkSequence(t, run(t, pl, backlog(100, threeAccounts))["sink/0"], "%d", 600)
 }
 
 func checkSequence(t *testing.T, got []string, format string, n int) {
@@ -160,7 +154,7 @@ func checkSequence(t *testing.T, got []string, format string, n int) {
 
 func TestSinkWithoutKeysKeepsTheOrderOfBranches(t *testing.T) {
 	pl := compile(func(s events) { engine.To(goPaths["call"](s), "sink", target{}) })
-	checkSequence(t, run(t, pl, backlog(100, threeAccounts), txstate.CurrentSemantics)["sink/"], "%d", 100)
+	checkSequence(t, run(t, pl, backlog(100, threeAccounts))["sink/"], "%d", 100)
 }
 
 func TestPlansThatNeedNoOrderDoNotSort(t *testing.T) {
@@ -176,18 +170,11 @@ func TestPlansThatNeedNoOrderDoNotSort(t *testing.T) {
 	}
 }
 
-// The ratio of the two is the cost of ordering. All events have one key, so a quadratic merge would show.
+// All events have one key, so a quadratic merge would show.
 func BenchmarkCollect(b *testing.B) {
-	for name, semantics := range map[string]txstate.Semantics{"by task": txstate.Semantics7, "sorted": txstate.CurrentSemantics} {
-		b.Run(name, func(b *testing.B) {
-			pl := compile(func(s events) { engine.AggregateAll(goPaths["lookup"](s), "list", agg.CollectOf("n", number)) })
-			in := must(scripted.NewScript(pl, "order", nil, backlog(200_000, threeAccounts))).Input()
-			for i := range in.Batches {
-				in.Batches[i].Semantics = semantics
-			}
-			for b.Loop() {
-				runOnce(b, pl, in, scripted.Circumstances{Procs: 1, Pending: 1})
-			}
-		})
+	pl := compile(func(s events) { engine.AggregateAll(goPaths["lookup"](s), "list", agg.CollectOf("n", number)) })
+	in := must(scripted.NewScript(pl, "order", nil, backlog(200_000, threeAccounts))).Input()
+	for b.Loop() {
+		runOnce(b, pl, in, scripted.Circumstances{Procs: 1, Pending: 1})
 	}
 }

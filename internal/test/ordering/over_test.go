@@ -2,13 +2,11 @@ package ordering
 
 import (
 	"fmt"
-	"slices"
 	"testing"
 	"time"
 
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 // counted is an event with the number of its account's events so far.
@@ -65,26 +63,12 @@ func TestEqualTimesReachAnUpdaterByOffsetAfterOver(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			pl := compile(func(s events) { inTimeOrder(path(s)) })
 			live := tiedEvents()
-			got := run(t, pl, live, txstate.CurrentSemantics)["sink/0"]
+			got := run(t, pl, live)["sink/0"]
 			checkSequence(t, got, "%d", 12)
 			backlog := []scripted.Step{together(live...), {Watermark: scripted.Clock}}
-			checkSequence(t, run(t, pl, backlog, txstate.CurrentSemantics)["sink/0"], "%d", 12)
-			if slices.Equal(run(t, pl, live, txstate.Semantics8)["sink/0"], got) {
-				t.Error("version 8 has that order too, so its batches would not replay")
-			}
+			checkSequence(t, run(t, pl, backlog)["sink/0"], "%d", 12)
 		})
 	}
-}
-
-// Rows that began to wait under an earlier version have no origins. They must not be overtaken.
-func TestRowsThatWaitInOverKeepTheirOrderInAnUpgrade(t *testing.T) {
-	pl := compile(func(s events) { inTimeOrder(throughOver(s, "counts")) })
-	var all []event
-	for n := range int64(6) {
-		all = append(all, event{N: n, At: start})
-	}
-	steps := []scripted.Step{sentTo(0, all[:3]...), sentTo(0, all[3:]...), {Watermark: scripted.Clock}}
-	checkSequence(t, runUpgraded(t, pl, steps, 1)["sink/0"], "%d", len(all))
 }
 
 // Over counts equal times in the order of their arrival, so a step that sorted its results by offset would end with a
@@ -96,7 +80,7 @@ func TestAnUpdaterInTimeOrderDoesNotReorderOtherReadersOfOver(t *testing.T) {
 		totals := engine.Map(counts, func(c counted) event { return event{N: c.Value - 1, Account: c.Row.Account} })
 		engine.To(totals, "totals", target{keyed: true})
 	})
-	got := run(t, pl, tiedEvents(), txstate.CurrentSemantics)
+	got := run(t, pl, tiedEvents())
 	for account := range 3 {
 		checkSequence(t, got[fmt.Sprint("totals/", account)], "%d", 4)
 	}

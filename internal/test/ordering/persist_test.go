@@ -7,7 +7,6 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 // persisted passes events through a persist, which ends each of its calls with the number 99.
@@ -25,20 +24,20 @@ func persisted(s events) events {
 func TestPersistsAndBranches(t *testing.T) {
 	branched := evenThrough(call)
 	for name, c := range map[string]struct {
-		path      func(events) events
-		want, old string
+		path func(events) events
+		want string
 	}{
 		"branches before": {
 			func(s events) events { return persisted(branched(s)) },
-			"[0 1 2 99 3 4 5 99]", "[1 99 3 5 99 0 2 99 4 99]",
+			"[0 1 2 99 3 4 5 99]",
 		},
 		"gathered branches before": {
 			func(s events) events { return persisted(branched(s).Global()) },
-			"[0 1 2 3 4 5 99]", "[1 3 5 0 2 4 99]",
+			"[0 1 2 3 4 5 99]",
 		},
 		"branches after": {
 			func(s events) events { return branched(persisted(s)) },
-			"[0 1 2 99 3 4 5 99]", "[1 99 3 5 99 0 2 4]",
+			"[0 1 2 99 3 4 5 99]",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -48,13 +47,10 @@ func TestPersistsAndBranches(t *testing.T) {
 			second := eventsPartition
 			second.Number = 1
 			steps[0].Records = map[batch.Partition][]batch.Record{eventsPartition: records[:3], second: records[3:]}
-			for semantics, want := range map[txstate.Semantics]string{txstate.CurrentSemantics: c.want, txstate.Semantics7: c.old} {
-				in := must(scripted.NewScript(pl, "order", nil, steps)).Input()
-				in.Batches[0].Semantics = semantics
-				all, _ := runOnce(t, pl, in, scripted.Circumstances{Procs: 2, Pending: 2, Check: true})
-				if got := fmt.Sprint(all["sink/0"]); got != want {
-					t.Errorf("version %d: got %s, want %s", semantics, got, want)
-				}
+			in := must(scripted.NewScript(pl, "order", nil, steps)).Input()
+			all, _ := runOnce(t, pl, in, scripted.Circumstances{Procs: 2, Pending: 2, Check: true})
+			if got := fmt.Sprint(all["sink/0"]); got != c.want {
+				t.Errorf("got %s, want %s", got, c.want)
 			}
 		})
 	}

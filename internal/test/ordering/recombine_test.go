@@ -12,8 +12,6 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 func TestRowsOfABusyKeyNeedNotFitInMemory(t *testing.T) {
@@ -56,7 +54,7 @@ func TestSortedFoldsWithATTLRejectOnlyTheBadValue(t *testing.T) {
 		engine.Aggregate(g, "short", hash).TTL(time.Second)
 		engine.Aggregate(g, "long", hash).TTL(time.Hour)
 		engine.Aggregate(g, "by_batch", hash).TTLByBatch(time.Hour)
-		return run(t, must(released.Unwrap(p.Plan())), backlog(100, threeAccounts)[:1], txstate.CurrentSemantics)
+		return run(t, must(p.Plan()), backlog(100, threeAccounts)[:1])
 	}
 	want := resultsOf(func(s events) events { return s.Filter(func(e event) bool { return e.N != 95 }) })
 	if got := resultsOf(goPaths["call"]); slices.Equal(want["short"], want["long"]) || !reflect.DeepEqual(got, want) {
@@ -75,7 +73,7 @@ func TestSortedCombineRejectsOnlyTheBadValue(t *testing.T) {
 	g := engine.GroupBy(goPaths["call"](engine.From(p, "events", file.Paths("unused"), codec.JSON[event]())), account)
 	engine.Aggregate(g, "kept", digits)
 	engine.Aggregate(g, "expiring", digits).TTLByBatch(time.Hour)
-	pl := must(released.Unwrap(p.Plan()))
+	pl := must(p.Plan())
 	in := must(scripted.NewScript(pl, "order", nil, backlog(6, oneAccount)[:1])).Input()
 	got, _ := runOnce(t, pl, in, scripted.Circumstances{Procs: 1, Pending: 1})
 	if want := (results{"kept": {`[0,"01245"]`}, "expiring": {`[0,"01245"]`}}); !reflect.DeepEqual(got, want) {

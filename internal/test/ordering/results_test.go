@@ -10,9 +10,7 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/plan/roworder"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 func oneAccount(int) int { return 0 }
@@ -41,7 +39,7 @@ func TestResultsOfAKeyKeepTheirOrderAcrossSources(t *testing.T) {
 				{Source: "a", Topic: "a", Number: 1}: records[:5],
 				{Source: "b", Topic: "b"}:            records[5:],
 			}
-			got := run(t, must(released.Unwrap(p.Plan())), steps, txstate.CurrentSemantics)
+			got := run(t, must(p.Plan()), steps)
 			checkSequence(t, got["sink/0"], "%d", 10)
 		})
 	}
@@ -69,7 +67,7 @@ func TestResultsOfATimerKeepTheirOrderBesideAJoin(t *testing.T) {
 		_, all := engine.UpdateInTimeOrder(engine.GroupBy(engine.Merge(alerts, pairs), account), "all", forward)
 		engine.To(all, "sink", target{keyed: true})
 	})
-	if got := fmt.Sprint(run(t, pl, backlog(1, oneAccount), txstate.CurrentSemantics)["sink/0"]); got != "[0 2 1]" {
+	if got := fmt.Sprint(run(t, pl, backlog(1, oneAccount))["sink/0"]); got != "[0 2 1]" {
 		t.Errorf("got %s, want [0 2 1]", got)
 	}
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 func must[T any](v T, err error) T {
@@ -57,14 +56,11 @@ var auxiliary = []string{"known", "relay"}
 type results map[string][]string
 
 // run returns the results of some batches. They must be the same in memory, when all spills, and on a cluster.
-func run(t *testing.T, pl *plan.Plan, steps []scripted.Step, semantics txstate.Semantics) results {
+func run(t *testing.T, pl *plan.Plan, steps []scripted.Step) results {
 	t.Helper()
 	script := must(scripted.NewScript(pl, "order", nil, steps))
 	pl = script.Plan(pl)
 	in := script.Input()
-	for i := range in.Batches {
-		in.Batches[i].Semantics = semantics
-	}
 	got, db := runOnce(t, pl, in, scripted.Circumstances{Procs: 2, Pending: 2, Check: true, Wire: true})
 	spilling := scripted.Circumstances{Procs: 2, Pending: 1, Spill: 1}
 	if spilled, _ := runOnce(t, pl, in, spilling); !reflect.DeepEqual(spilled, got) {
@@ -73,18 +69,6 @@ func run(t *testing.T, pl *plan.Plan, steps []scripted.Step, semantics txstate.S
 	if diff, err := in.OnSlots(t.Context(), pl, db, 3, spilling); diff != "" || err != nil {
 		t.Errorf("on slots: %s %v", diff, err)
 	}
-	return got
-}
-
-// runUpgraded returns the results of some batches, of which the first n have semantics version 8.
-func runUpgraded(t *testing.T, pl *plan.Plan, steps []scripted.Step, n int) results {
-	t.Helper()
-	script := must(scripted.NewScript(pl, "order", nil, steps))
-	in := script.Input()
-	for i := range n {
-		in.Batches[i].Semantics = txstate.Semantics8
-	}
-	got, _ := runOnce(t, script.Plan(pl), in, scripted.Circumstances{Procs: 2, Pending: 1})
 	return got
 }
 
@@ -121,31 +105,25 @@ func runOnce(t testing.TB, pl *plan.Plan, in *scripted.Input, c scripted.Circums
 	return all, db
 }
 
-// checkPath compares the results of a path with those of a pipeline that has one stage, and so cannot reorder rows. Each
-// of them must be wrong under semantics version 7, or else it would not show the order.
+// checkPath compares the results of a path with those of a pipeline that has one stage, and so cannot reorder rows.
+// The path must need sorting, or else it would not show the order.
 func checkPath(t *testing.T, pl, direct *plan.Plan, outputs int) {
 	t.Helper()
 	if sortsAny(direct) {
 		t.Error("a single path sorts its rows")
 	}
+	if !sortsAny(pl) {
+		t.Error("the path does not sort its rows")
+	}
 	steps := backlog(300, threeAccounts)
-	want := run(t, direct, steps, txstate.CurrentSemantics)
+	want := run(t, direct, steps)
 	if len(want) != outputs {
 		t.Fatalf("%d results, want %d: %v", len(want), outputs, want)
 	}
-	got := run(t, pl, steps, txstate.CurrentSemantics)
-	old := run(t, pl, steps, txstate.Semantics7)
-	reordered := map[string]bool{}
+	got := run(t, pl, steps)
 	for name, rows := range want {
 		if !slices.Equal(got[name], rows) {
 			t.Errorf("%s:\n got %v\nwant %v", name, got[name], rows)
-		}
-		output, _, _ := strings.Cut(name, "/")
-		reordered[output] = reordered[output] || !slices.Equal(old[name], rows)
-	}
-	for name, differs := range reordered {
-		if !differs {
-			t.Errorf("%s is right in task order too", name)
 		}
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 // priceRecord is a version with its event time, or a tombstone with its timestamp. Both count from start.
@@ -79,7 +78,7 @@ func TestALookupAfterAllRecordsFindsTheLastOne(t *testing.T) {
 	}
 	for name, pl := range pricedPlans(t) {
 		for _, steps := range [][]scripted.Step{live, {together(live...)}} {
-			got := run(t, pl, slices.Concat(steps, lookUp), txstate.CurrentSemantics)["priced/"]
+			got := run(t, pl, slices.Concat(steps, lookUp))["priced/"]
 			for id, row := range want {
 				if !slices.Contains(got, row) {
 					t.Fatalf("%s, %d batches: after %v, no order has %s", name, len(steps), sequences[id], row)
@@ -122,21 +121,20 @@ func TestAVersionReplacesATombstoneWithTheSameTime(t *testing.T) {
 	}
 	newer := scripted.Step{Records: map[batch.Partition][]batch.Record{{Source: "prices", Topic: "prices"}: afterOrder}}
 	for name, pl := range pricedPlans(t) {
-		finds := func(steps []scripted.Step, semantics txstate.Semantics, price int) {
+		finds := func(steps []scripted.Step, price int) {
 			t.Helper()
-			got := run(t, pl, slices.Concat(steps, lookUp), semantics)["priced/"]
+			got := run(t, pl, slices.Concat(steps, lookUp))["priced/"]
 			if want := []string{fmt.Sprintf(`{"id":1,"price":%d}`, price)}; !slices.Equal(got, want) {
-				t.Errorf("%s, %d batches of version %d: got %v, want %v", name, len(steps), semantics, got, want)
+				t.Errorf("%s, %d batches: got %v, want %v", name, len(steps), got, want)
 			}
 		}
 		for _, prices := range [][]int{
 			{5, tombstone, 7}, {5, tombstone, tombstone, 7}, {tombstone, tombstone, 7}, {5, tombstone, 7, tombstone},
 		} {
 			live := versions(prices)
-			finds(live, txstate.CurrentSemantics, prices[len(prices)-1])
-			finds([]scripted.Step{together(live...)}, txstate.CurrentSemantics, prices[len(prices)-1])
+			finds(live, prices[len(prices)-1])
+			finds([]scripted.Step{together(live...)}, prices[len(prices)-1])
 		}
-		finds(slices.Insert(versions([]int{5, tombstone, 7}), 2, newer), txstate.CurrentSemantics, 7)
-		finds(versions([]int{5, tombstone, 7}), txstate.Semantics8, tombstone)
+		finds(slices.Insert(versions([]int{5, tombstone, 7}), 2, newer), 7)
 	}
 }

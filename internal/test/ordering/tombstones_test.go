@@ -12,7 +12,6 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 const pricesInSQL = `
@@ -107,16 +106,12 @@ func TestAHistoryTakesTombstonesInOrder(t *testing.T) {
 		"prices":  parse(t, "order.sql", fmt.Sprintf(pricesInSQL, ", history = '30d'")+pricedInSQL),
 		"current": parse(t, "order.yaml", fmt.Sprintf(pricesInYAML, ", history: 30d")+pricedInYAML),
 	} {
-		got := run(t, pl, h.steps, txstate.CurrentSemantics)
+		got := run(t, pl, h.steps)
 		if !h.hasItems(got[table]) {
 			t.Errorf("%s has %v, want %v", table, got[table], h.items)
 		}
 		if priced := slices.Sorted(slices.Values(got["priced/"])); !slices.Equal(priced, h.priced) {
 			t.Errorf("the %d lookups in %s differ from the %d of a map", len(priced), table, len(h.priced))
-		}
-		// The results of version 8 depend on the size of a block, which run varies.
-		if old := runUpgraded(t, pl, h.steps, len(h.steps)); len(old[table]) >= len(h.items) {
-			t.Errorf("version 8 has lost no row of %s, so its batches would not replay", table)
 		}
 	}
 }
@@ -127,7 +122,7 @@ func TestATableTakesTombstonesInOrderUnderAnyMemoryLimit(t *testing.T) {
 	for _, options := range []string{"", ", ttl: 1000h"} {
 		pl := parse(t, "order.yaml", fmt.Sprintf(pricesInYAML, options)+
 			"sinks: {ids: {from: orders, file: {dir: unused_too}, fields: [id]}}")
-		if got := run(t, pl, h.steps, txstate.CurrentSemantics)["current"]; !h.hasItems(got) {
+		if got := run(t, pl, h.steps)["current"]; !h.hasItems(got) {
 			t.Errorf("with the options %q: got %v, want %v", options, got, h.items)
 		}
 	}

@@ -12,9 +12,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/index"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/paging"
 	"github.com/tridentd/tridentd/internal/test/testenv"
@@ -117,7 +117,7 @@ func TestTinyPagesEqualPlainRows(t *testing.T) {
 	for _, seed := range testenv.Seeds(t, 3) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 1))
-			pl := must(released.Unwrap(must(spec.Parse("orders.sql", []byte(everyOperator), spec.Options{})).Plan()))
+			pl := must(must(spec.Parse("orders.sql", []byte(everyOperator), spec.Options{})).Plan())
 			script := must(scripted.NewScript(pl, "pages", nil, randomSteps(rng, pl)))
 			in := script.Input()
 			pl = script.Plan(pl)
@@ -142,7 +142,7 @@ func TestTinyPagesEqualPlainRows(t *testing.T) {
 			c := scripted.Circumstances{Procs: 2, Pending: 4, Check: true, Pages: tinyPages(rng)}
 			c.OnWrites = func(_ batch.Txid, sets []*state.WriteSet) {
 				for _, set := range sets {
-					if slices.ContainsFunc(slices.Concat(set.Shards...), func(w state.Write) bool { return paging.IsPageKey(w.Key) }) {
+					if slices.ContainsFunc(slices.Concat(set.Shards...), func(w state.Write) bool { return index.IsPageKey(w.Key) }) {
 						withPages[set.State] = true
 					}
 				}
@@ -175,7 +175,7 @@ func TestTinyPagesEqualPlainRows(t *testing.T) {
 
 // A replay compares the stores with PlainRows, so that must not hide a timer that would never fire.
 func TestPlainRowsShowAMissingTimerOfAShard(t *testing.T) {
-	pl := must(released.Unwrap(must(spec.Parse("orders.sql", []byte(everyOperator), spec.Options{})).Plan()))
+	pl := must(must(spec.Parse("orders.sql", []byte(everyOperator), spec.Options{})).Plan())
 	script := must(scripted.NewScript(pl, "pages", nil, randomSteps(rand.New(rand.NewPCG(1, 1)), pl)))
 	pl = script.Plan(pl)
 	db := newStore(t, pl)
@@ -187,7 +187,7 @@ func TestPlainRowsShowAMissingTimerOfAShard(t *testing.T) {
 	var lost []byte
 	must(db.Load(t.Context(), compute.TimersSchema(), func(yield func(pebblestate.Row, error) bool) {
 		for row, err := range snap.Scan(t.Context(), compute.TimersState, nil, nil) {
-			if _, key, _ := compute.ParseTimerKey(row.Key); lost == nil && paging.IsPageKey(key) {
+			if _, key, _ := compute.ParseTimerKey(row.Key); lost == nil && index.IsPageKey(key) {
 				lost = bytes.Clone(row.Key)
 			} else if !yield(row, err) {
 				return

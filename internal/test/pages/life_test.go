@@ -24,7 +24,7 @@ import (
 	"github.com/tridentd/tridentd/emitter/gen"
 	"github.com/tridentd/tridentd/emitter/kafka"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/runtime/paging"
+	"github.com/tridentd/tridentd/internal/base/index"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/sink"
@@ -182,7 +182,7 @@ func pagesIn(t *testing.T, dir string) (n int) {
 	defer snap.Close()
 	for _, s := range must(snap.Schemas()) {
 		for row, err := range snap.Scan(t.Context(), s.Name, nil, nil) {
-			if paging.IsPageKey(must(row, err).Key) && len(row.Value) >= 1000 {
+			if index.IsPageKey(must(row, err).Key) && len(row.Value) >= 1000 {
 				n++
 			}
 		}

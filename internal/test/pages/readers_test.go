@@ -14,7 +14,6 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/paging"
@@ -25,7 +24,7 @@ import (
 )
 
 func TestQueriesListTheKeysOfEachPagedState(t *testing.T) {
-	pl := must(released.Unwrap(must(spec.Parse("orders.sql", []byte(everyOperator), spec.Options{})).Plan()))
+	pl := must(must(spec.Parse("orders.sql", []byte(everyOperator), spec.Options{})).Plan())
 	script := must(scripted.NewScript(pl, "pages", nil, randomSteps(rand.New(rand.NewPCG(1, 1)), pl)))
 	pl = script.Plan(pl)
 	snapshotWith := func(pages paging.Config) *pebblestate.Snapshot {

@@ -3,16 +3,12 @@
 package processtest
 
 import (
-	"cmp"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
-	"github.com/tridentd/tridentd/internal/runtime/cluster/share"
 	"github.com/tridentd/tridentd/internal/test/testenv"
-	"github.com/tridentd/tridentd/pebblestate"
 )
 
 // This file has fixed sequences of steps, with the checks of TestRandomEdits.
@@ -45,33 +41,6 @@ func (s *scenario) mustEdit(by func(*sqlFile) error, edit func(*sqlFile)) {
 
 func widenTotals(f *sqlFile) { f.statements[1].wide = true }
 
-// splitWarning returns the running processes' warning about split states, or "".
-func (s *scenario) splitWarning() string {
-	s.leader()
-	for _, r := range s.replicas {
-		for line := range strings.Lines(r.output()[r.logStart:]) {
-			if strings.Contains(line, "wrong until they are rebuilt") {
-				return line
-			}
-		}
-	}
-	return ""
-}
-
-func (s *scenario) wantSplit(remedy string) {
-	s.t.Helper()
-	if warning := s.splitWarning(); !strings.Contains(warning, remedy) {
-		s.t.Fatalf("the warning is %q, want the remedy %s", warning, remedy)
-	}
-}
-
-func (s *scenario) wantNoSplit() {
-	s.t.Helper()
-	if warning := s.splitWarning(); warning != "" {
-		s.t.Fatalf("the log has %s", warning)
-	}
-}
-
 // After the edit, big keeps an aggregate that a new store would not have. The slots must get its rows too.
 func TestClusterPlacesTheStatesOfStoredPlans(t *testing.T) {
 	t.Parallel()
@@ -80,29 +49,7 @@ func TestClusterPlacesTheStatesOfStoredPlans(t *testing.T) {
 	s.checkViews()
 	s.mustEdit(s.rollOut, widenTotals)
 	s.take(writeStep)
-	s.wantNoSplit()
-}
-
-func TestSplitStatesAreReportedUntilTheyAreRebuilt(t *testing.T) {
-	t.Parallel()
-	s := viewOnView(t, alone)
-	s.deploy()
 	s.checkViews()
-	r := s.replicas[0]
-	s.stop(r)
-
-	// This is the store of a cluster that has placed none of its states, and has then been gathered.
-	db, err := pebblestate.Open(t.Context(), pebblestate.Options{Dir: filepath.Join(r.dir, s.data.name), Pipeline: s.data.name})
-	s.must(err)
-	s.must(db.Place(t.Context(), pebblestate.Placement{Generation: 1, Seeded: true}))
-	s.must(cmp.Or(share.Gather(t.Context(), db, nil), db.Close()))
-
-	s.must(s.start(r, s.file))
-	s.wantSplit("--rebuild")
-	s.mustEdit(s.rollOut, func(f *sqlFile) { f.statements[1].index = "k" })
-	s.wantSplit("--rebuild")
-	s.mustEdit(s.rollOut, func(f *sqlFile) { f.declare("rebuild = 'big', 'totals'") })
-	s.wantNoSplit()
 }
 
 func TestSinkWaitsForTheTableThatIsAddedWithIt(t *testing.T) {

@@ -9,7 +9,6 @@ import (
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/window"
 )
 
@@ -173,7 +172,7 @@ func TestValidateNamesAnAdvancingSource(t *testing.T) {
 	for _, opts := range [][]engine.TimeOption{nil, {engine.AdvanceWhenIdle()}} {
 		p := engine.New("test")
 		countPerSecond(new(topic).stream(p, "pings").EventTime(timeOf, 0, opts...))
-		report := must(released.Unwrap(p.Plan())).Report
+		report := must(p.Plan()).Report
 		named := slices.ContainsFunc(report.BatchDependent, func(r plan.Remark) bool { return r.What == "pings" })
 		expect(t, "the source is named", named, opts != nil)
 	}

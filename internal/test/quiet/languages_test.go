@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/spec"
 )
 
@@ -44,7 +43,7 @@ func TestTheLastWindowClosesWithoutAnotherRecord(t *testing.T) {
 					dir := t.TempDir()
 					must(0, os.WriteFile(filepath.Join(dir, "orders.csv"), []byte(orders), 0o600))
 					p := must(spec.Parse(name, fmt.Appendf(nil, text, onIdle), spec.Options{Dir: dir}))
-					report := must(released.Unwrap(p.Plan())).Report
+					report := must(p.Plan()).Report
 					expect(t, "remarks of validate", strings.Count(fmt.Sprint(report.BatchDependent), "on_idle"), want)
 
 					s := newService(t, func() *engine.Pipeline { return engine.Wrap(must(p.Plan())) })

@@ -18,7 +18,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/spec"
@@ -123,7 +122,7 @@ func compile(t *testing.T, text string) *plan.Plan {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return must(released.Unwrap(p.Plan()))
+	return must(p.Plan())
 }
 
 // run returns the store that the batches leave, and a snapshot after each.
@@ -159,6 +158,24 @@ func (s slotsOf) Scan(ctx context.Context, _ pebblestate.Point, name string, sha
 		return s.snap.Scan(ctx, name, from, to)
 	}
 	return s.snap.ScanShard(ctx, name, shard, from, to)
+}
+
+// ReadRanges reads forward only.
+func (s slotsOf) ReadRanges(ctx context.Context, at pebblestate.Point, read pebblestate.SlotRead, yield func(pebblestate.Row) bool) error {
+	if read.Access == pebblestate.Backward {
+		return errors.ErrUnsupported
+	}
+	for _, keys := range read.Ranges {
+		if read.Access == pebblestate.Points {
+			keys.To = append(slices.Clip(keys.From), 0)
+		}
+		for row, err := range s.Scan(ctx, at, read.State, read.Shard, keys.From, keys.To) {
+			if err != nil || !yield(row) {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 func TestStreamsEqualSQLite(t *testing.T) {

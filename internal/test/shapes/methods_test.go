@@ -5,13 +5,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"iter"
 	"math"
 	"math/big"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -24,9 +25,7 @@ import (
 	"github.com/tridentd/tridentd/engine/enginetest"
 	"github.com/tridentd/tridentd/internal/base/shape"
 	"github.com/tridentd/tridentd/internal/op/gotype"
-	"github.com/tridentd/tridentd/internal/plan/released"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
-	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/internal/test/aged"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -181,25 +180,6 @@ func TestShapesOfEarlierReleasesStayValid(t *testing.T) {
 	}
 }
 
-// olderStore shows its batches as those of semantics version 7.
-type (
-	olderStore  struct{ *pebblestate.DB }
-	olderLedger struct{ txstate.Store }
-)
-
-func (s olderStore) Store() txstate.Store { return olderLedger{s.DB.Store()} }
-
-func (l olderLedger) Entries(ctx context.Context, from, to batch.Txid) iter.Seq2[txstate.Entry, error] {
-	return func(yield func(txstate.Entry, error) bool) {
-		for e, err := range l.Store.Entries(ctx, from, to) {
-			e.Semantics = txstate.Semantics7
-			if !yield(e, err) {
-				return
-			}
-		}
-	}
-}
-
 // warningsOfARound processes one more round, and returns its log.
 func (s *service) warningsOfARound(declare program, opts ...engine.PipelineOption) string {
 	s.produce()
@@ -210,35 +190,156 @@ func (s *service) warningsOfARound(declare program, opts ...engine.PipelineOptio
 	return log.String()
 }
 
-func TestStatesThatMayBeCorruptCauseAWarning(t *testing.T) {
+// These have an unmarshaler that raises a number to 100. Only flooredPair also has a marshaler.
+type (
+	floored     int64
+	flooredPair int64
+)
+
+func readFloored[N ~int64](b []byte, n *N) error {
+	x, err := strconv.ParseInt(string(b), 10, 64)
+	*n = N(max(x, 100))
+	return err
+}
+
+func (n *floored) UnmarshalJSON(b []byte) error     { return readFloored(b, n) }
+func (n *flooredPair) UnmarshalJSON(b []byte) error { return readFloored(b, n) }
+func (n flooredPair) MarshalJSON() ([]byte, error)  { return json.Marshal(int64(n)) }
+
+// predate makes the service's store look like one that a release with the given version has written last.
+func (s *service) predate(version txstate.Semantics, members aged.Members) {
+	aged.Store(s.t, filepath.Join(s.dir, "payments"), "payments", version, members)
+}
+
+func (s *service) corrections() []string {
+	return aged.Corrections(s.t, filepath.Join(s.dir, "payments"), "payments")
+}
+
+func TestAStoreThatNeedsALoneUnmarshalerIsRefused(t *testing.T) {
 	t.Parallel()
-	converted := converting(engine.Convert("accounts", keepingCents[parsedMoney, parsedMoney]))
-	rebuild := engine.WithMigration(engine.Migration{Name: "repair", Rebuild: []string{"accounts"}})
 	for name, c := range map[string]struct {
-		first, declare program
-		warns          bool
-		remedy         engine.PipelineOption
+		declare program
+		remedy  engine.Conversion
+		want    []string
 	}{
-		"rebuilt":   {counting[pointerMoney](), counting[pointerMoney](), true, rebuild},
-		"converted": {counting[parsedMoney](), counting[parsedMoney](), true, converted},
-		"migrated":  {counting[int64](), nested(func(w *purse[tolerantLevel]) { w.N++ }), true, rebuild},
-		"right":     {counting[valueMoney](), counting[valueMoney](), false, rebuild},
+		"keep calling it": {counting[flooredPair](), engine.Convert("accounts", keepingCents[floored, flooredPair]), []string{"{103}", "{104}"}},
+		"read as stored":  {counting[floored](), engine.Convert("accounts", keepingCents[floored, floored]), []string{"{7}", "{8}"}},
 	} {
-		s := newService(t, 4)
-		s.run(c.first)
-		run := func(warns bool, opts ...engine.PipelineOption) {
-			t.Helper()
-			if log := s.warningsOfARound(c.declare, opts...); strings.Contains(log, "json-methods") != warns {
-				t.Errorf("%s: want a warning: %t; the log is\n%s", name, warns, log)
-			}
+		for version, members := range map[txstate.Semantics]aged.Members{7: nil, 9: {"calls_unmarshalers": true}} {
+			t.Run(fmt.Sprint(name, " after version ", version), func(t *testing.T) {
+				t.Parallel()
+				s := newService(t, 4)
+				s.run(counting[floored]())
+				s.predate(version, members)
+				expectText(t, s.refusal(counting[floored]()), "accounts", "add a marshaler", "engine.Convert")
+				s.run(c.declare, converting(c.remedy))
+				expectLines(t, s.output(), slices.Concat([]string{"{3}", "{4}"}, c.want))
+			})
 		}
-		run(false)
-		db := succeeded(pebblestate.Open(t.Context(), pebblestate.Options{Dir: filepath.Join(s.dir, "payments"), Pipeline: "payments"}))
-		p := succeeded(released.Unwrap(s.pipeline(c.declare).Plan()))
-		succeeded(0, errors.Join(definition.CheckFaults(t.Context(), olderStore{db}, p, hclog.NewNullLogger()), db.Close()))
-		run(c.warns)
-		run(c.warns)
-		run(false, c.remedy)
+	}
+}
+
+func TestAStoreWhoseValuesReadTheSameStarts(t *testing.T) {
+	t.Parallel()
+	aboveTheFloor := nested(func(w *purse[floored]) { w.N += 100 })
+	s := newService(t, 4)
+	s.run(aboveTheFloor)
+	s.predate(txstate.Semantics7, aged.Members{"misread_values": []string{"accounts"}})
+	s.run(aboveTheFloor)
+	if steps := s.corrections(); len(steps) > 0 {
+		t.Errorf("the start has applied %q", steps)
+	}
+	expectLines(t, s.output(), []string{"{300}", "{400}", "{700}", "{800}"})
+}
+
+// capped keeps a zero, so only a test of the values themselves could show that its unmarshaler matters.
+type capped int64
+
+func (n *capped) UnmarshalJSON(b []byte) error {
+	x, err := strconv.ParseInt(string(b), 10, 64)
+	*n = capped(min(x, 100))
+	return err
+}
+
+// untestable returns programs that use an M where an upgrade cannot test the values.
+func untestable[M ~int64]() map[string]program {
+	type row = account[purse[M]]
+	cents := func(p payment) M { return M(p.Cents) }
+	add := func(sum int64, r row) int64 { return sum + int64(r.Wallet.N) }
+	numbers := func(in engine.Stream[payment]) []engine.Stream[string] {
+		return []engine.Stream[string]{engine.Map(in, func(p payment) string { return fmt.Sprint(p.N) })}
+	}
+	aggregating := func(a agg.Aggregation[payment]) program {
+		return func(_ *service, in engine.Stream[payment]) []engine.Stream[string] {
+			engine.AggregateAll(in, "totals", a)
+			return numbers(in)
+		}
+	}
+	return map[string]program{
+		"collected scalars": aggregating(agg.CollectOf("v", cents)),
+		"weights":           aggregating(agg.TopByOf("v", 2, func(p payment) int64 { return p.N }, cents)),
+		"input of a fold": func(_ *service, in engine.Stream[payment]) []engine.Stream[string] {
+			rows := engine.Map(in, func(p payment) row { return row{purse[M]{cents(p)}} })
+			engine.AggregateAll(rows, "totals", agg.Fold("v", func() int64 { return 0 }, add))
+			return numbers(in)
+		},
+	}
+}
+
+func TestAStoreWhoseValuesCannotBeTestedIsRefused(t *testing.T) {
+	t.Parallel()
+	for name, declare := range untestable[capped]() {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newService(t, 4)
+			s.run(declare)
+			s.predate(txstate.Semantics7, nil)
+			s.deleteInput()
+			expectText(t, s.refusal(declare), "totals", "no longer called", "a type without the method")
+			s.run(untestable[int64]()[name])
+		})
+	}
+}
+
+func TestASubscriberLearnsThatAnUpgradeReplacesTheStore(t *testing.T) {
+	t.Parallel()
+	s := newService(t, 4)
+	s.run(counting[parsedMoney]())
+	s.predate(txstate.Semantics9, aged.Members{"misread_values": []string{"accounts"}})
+
+	subscribed := make(chan struct{})
+	release := sync.OnceFunc(func() { close(subscribed) })
+	defer release()
+	waiting := nested(func(w *purse[parsedMoney]) {
+		<-subscribed // the fill must not end before that
+		w.N++
+	})
+	h := succeeded(engine.Start(t.Context(), s.pipeline(waiting), engine.Options{DataDir: s.dir}))
+	reader := succeeded(engine.NewReader[bool, account[purse[parsedMoney]]](h, "accounts"))
+	var last error
+	for _, err := range reader.Subscribe(t.Context()) {
+		release()
+		last = err
+	}
+	expectText(t, fmt.Sprint(last), "an upgrade or a migration is replacing the store")
+	succeeded(0, h.WaitCaughtUp(t.Context()))
+	h.Drain()
+	succeeded(0, h.Wait())
+}
+
+func TestAStateThatMayBeCorruptIsFilledOrAccepted(t *testing.T) {
+	t.Parallel()
+	for _, hasInput := range []bool{true, false} {
+		s := newService(t, 4)
+		s.run(counting[parsedMoney]())
+		s.predate(txstate.Semantics9, aged.Members{"misread_values": []string{"accounts"}})
+		if !hasInput {
+			s.deleteInput()
+		}
+		s.run(counting[parsedMoney]())
+		s.run(counting[parsedMoney]())
+		expectLines(t, s.corrections(), []string{"json-methods"})
+		expectLines(t, s.output(), []string{"{3}", "{4}", "{7}", "{8}", "{11}", "{12}"})
 	}
 }
 

@@ -12,8 +12,8 @@ import (
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/base/index"
 	"github.com/tridentd/tridentd/internal/op/longlist"
-	"github.com/tridentd/tridentd/internal/runtime/paging"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -294,7 +294,7 @@ func (s *service) expectLayouts() {
 	expect("index", func(key, _ []byte) bool { return state.IsIndexKey(key) },
 		"left.join", "latest.index", "asof.index", "over.index", "pairs.index", "expiring.ttl")
 	expect("segments", func(key, _ []byte) bool { return bytes.Contains(key, []byte("segments")) }, "inner.join")
-	expect("pages", func(key, _ []byte) bool { return paging.IsPageKey(key) }, "left.join", "sessions.open")
+	expect("pages", func(key, _ []byte) bool { return index.IsPageKey(key) }, "left.join", "sessions.open")
 	expect("chunks", func(_, val []byte) bool { return bytes.HasPrefix(val, []byte(longlist.NodeMark)) },
 		"session_cells.open", "counted_cells.open")
 }

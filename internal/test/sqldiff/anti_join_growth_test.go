@@ -7,7 +7,6 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/monitor"
 	"github.com/tridentd/tridentd/spec"
 	"github.com/tridentd/tridentd/txstate"
@@ -29,7 +28,7 @@ func workOfBusyKey(t *testing.T, query string, batches int) (examined int64) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	pl, err := released.Unwrap(p.Plan())
+	pl, err := p.Plan()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,8 +15,6 @@ import (
 	"github.com/tridentd/tridentd/admin"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
-	"github.com/tridentd/tridentd/internal/runtime/definition"
 	supervisor "github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -149,14 +147,14 @@ func (p *editedPipeline) pipeline() *engine.Pipeline {
 }
 
 func (p *editedPipeline) definition() *plan.Definition {
-	pl, err := released.Unwrap(p.saved.Plan())
+	pl, err := p.saved.Plan()
 	p.files.must(err)
 	return pl.Definition
 }
 
 // definitionAfter compiles the saved file with the plans of a stored definition.
 func (p *editedPipeline) definitionAfter(stored *plan.Definition) *plan.Definition {
-	pl, err := released.Unwrap(p.saved.Plan())
+	pl, err := p.saved.Plan()
 	p.files.must(err)
 	pl, err = pl.Compiler(plan.Choices{QueryPlans: slices.Concat(stored.Queries, stored.Layers)})
 	p.files.must(err)
@@ -210,9 +208,9 @@ func (p *editedPipeline) stop() {
 }
 
 func (p *editedPipeline) reload() {
-	next, err := released.Unwrap(p.saved.Plan())
+	next, err := p.saved.Plan()
 	p.files.must(err)
-	_, err = supervisor.Reload(p.files.t.Context(), p.handle.Supervisor(), next, func(string) {})
+	_, err = supervisor.Of(p.handle).Reload(p.files.t.Context(), next, func(string) {})
 	p.files.must(err)
 }
 
@@ -244,11 +242,6 @@ func (p *editedPipeline) compareWithNew(f layeredFile) {
 	edited, err := p.handle.Snapshot()
 	p.files.must(err)
 	defer edited.Close()
-	kept, err := definition.OutlivedAt(t.Context(), edited, supervisor.PlanOf(p.handle.Supervisor()))
-	p.files.must(err)
-	for _, q := range kept {
-		t.Errorf("%s keeps an outlived plan", q.Name)
-	}
 	withStore(t, other, func(fresh *pebblestate.Snapshot) {
 		for i, v := range f.views {
 			compareViews(t, edited, fresh, probeOf(i))

@@ -11,7 +11,6 @@ import (
 
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	supervisor "github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
@@ -86,10 +85,10 @@ func (p *filling) commit() {
 // reload commits up to three batches during the rounds of a fill, and one before the last round.
 func (p *filling) reload(text string) {
 	t := p.files.t
-	next, err := released.Unwrap(pipelineIn(t, text, p.files.dir).Plan())
+	next, err := pipelineIn(t, text, p.files.dir).Plan()
 	p.files.must(err)
 	before, switching := p.steps, false
-	_, err = supervisor.Reload(t.Context(), p.handle.Supervisor(), next, func(step string) {
+	_, err = supervisor.Of(p.handle).Reload(t.Context(), next, func(step string) {
 		if switching {
 			return
 		}

@@ -8,7 +8,6 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/spec"
 )
 
@@ -123,7 +122,7 @@ CREATE MATERIALIZED VIEW names AS SELECT * FROM goods;`
 	if err != nil {
 		t.Fatal(err)
 	}
-	pl, err := released.Unwrap(p.Plan())
+	pl, err := p.Plan()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -24,7 +24,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/inbox"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/test/testenv"
@@ -168,7 +167,7 @@ func compile(t testing.TB, text string) *plan.Plan {
 	if err != nil {
 		t.Fatalf("%v\n%s", err, text)
 	}
-	pl, err := released.Unwrap(p.Plan())
+	pl, err := p.Plan()
 	if err != nil {
 		t.Fatal(err)
 	}

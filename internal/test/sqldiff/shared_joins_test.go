@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 // All of these views read t by a. The last two fail on rows of that side.
@@ -57,7 +56,7 @@ func TestSharedSidesGiveWhatPrivateOnesDo(t *testing.T) {
 		table.padding = strings.Repeat(" ", 200)
 		for _, policy := range []string{"fail_view", "skip"} {
 			outcome := func(pl *plan.Plan) (all []string) {
-				_, entries := table.run(t, pl, txstate.CurrentSemantics, batches...)
+				_, entries := table.run(t, pl, batches...)
 				for _, e := range entries {
 					all = append(all, fmt.Sprintln(e.Txid, e.States, e.Counts.Rejected))
 				}
@@ -76,7 +75,7 @@ func TestSharedSidesGiveWhatPrivateOnesDo(t *testing.T) {
 				p.NewOperator = func() plan.Operator { return countedOperator{create(), &keys} }
 			}
 		}
-		table.run(t, pl, txstate.CurrentSemantics, batches[0])
+		table.run(t, pl, batches[0])
 		if keys.Load() != 5*5 {
 			t.Errorf("%s: five joins with five rows each have processed %d keys of a load", name, keys.Load())
 		}
@@ -94,7 +93,7 @@ func TestJoinsBeyondTheMaskStayPrivate(t *testing.T) {
 	if joins := pl.Definition.JoinIndexes[0].Joins(); len(joins) != plan.MaxJoinReaders {
 		t.Fatalf("the index has %d readers", len(joins))
 	}
-	_, entries := table.run(t, pl, txstate.CurrentSemantics, []updatedRow{{1, 2, 7, -1, 0}}, []updatedRow{{2, 0, 0, 0, 0}})
+	_, entries := table.run(t, pl, []updatedRow{{1, 2, 7, -1, 0}}, []updatedRow{{2, 0, 0, 0, 0}})
 	digests := map[uint64]int{}
 	for _, s := range entries[1].States {
 		digests[s.Digest]++

@@ -12,7 +12,6 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/spec"
 )
 
@@ -50,7 +49,7 @@ CREATE MATERIALIZED VIEW v AS %[2]s`
 			if err != nil {
 				t.Fatal(err)
 			}
-			pl, err := released.Unwrap(p.Plan())
+			pl, err := p.Plan()
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -10,7 +10,6 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/spec"
 	"github.com/tridentd/tridentd/txstate"
@@ -38,15 +37,15 @@ func (u updatedTable) plan(t *testing.T, policy, views string) *plan.Plan {
 	if err != nil {
 		t.Fatal(err)
 	}
-	pl, err := released.Unwrap(p.Plan())
+	pl, err := p.Plan()
 	if err != nil {
 		t.Fatal(err)
 	}
 	return pl
 }
 
-// run writes batches of rows under a semantics version, and returns the store and its ledger.
-func (u updatedTable) run(t *testing.T, pl *plan.Plan, version txstate.Semantics, batches ...[]updatedRow) (*pebblestate.DB, []txstate.Entry) {
+// run writes batches of rows, and returns the store and its ledger.
+func (u updatedTable) run(t *testing.T, pl *plan.Plan, batches ...[]updatedRow) (*pebblestate.DB, []txstate.Entry) {
 	t.Helper()
 	partition, err := scripted.ParsePartition(pl, "t")
 	if err != nil {
@@ -66,9 +65,6 @@ func (u updatedTable) run(t *testing.T, pl *plan.Plan, version txstate.Semantics
 		t.Fatal(err)
 	}
 	in := script.Input()
-	for i := range in.Batches {
-		in.Batches[i].Semantics = version
-	}
 	db, err := scripted.OpenMemory(t.Context(), pl)
 	if err != nil {
 		t.Fatal(err)
@@ -96,15 +92,13 @@ CREATE MATERIALIZED VIEW of_b AS SELECT id FROM t WHERE b > 0;
 CREATE MATERIALIZED VIEW of_key AS SELECT id FROM t;`
 	for name, table := range updatedTables {
 		for _, tc := range []struct {
-			row     updatedRow
-			version txstate.Semantics
-			want    []string
+			row  updatedRow
+			want []string
 		}{
 			{row: updatedRow{1, 1, 1, 1, 1000}},
 			{row: updatedRow{1, 1000, 1, 1, 1}, want: []string{"of_a"}},
 			{row: updatedRow{1, 1, 2, 2, 2}, want: []string{"of_b"}},
 			{row: updatedRow{2, 1, 1, 1, 1}, want: []string{"of_a", "of_b", "of_key"}},
-			{row: updatedRow{1, 1, 1, 1, 2}, version: txstate.Semantics4, want: []string{"of_a", "of_b", "of_key"}},
 		} {
 			pl := table.plan(t, "stop", views)
 			batches := make([]atomic.Int64, len(pl.Exchanges))
@@ -114,7 +108,7 @@ CREATE MATERIALIZED VIEW of_key AS SELECT id FROM t;`
 					p.NewOperator = func() plan.Operator { return countedOperator{create(), &batches[i]} }
 				}
 			}
-			table.run(t, pl, tc.version, []updatedRow{{1, 1, 1, 1, 1}}, []updatedRow{tc.row})
+			table.run(t, pl, []updatedRow{{1, 1, 1, 1, 1}}, []updatedRow{tc.row})
 			var reached []string
 			for i, e := range pl.Exchanges {
 				if batches[i].Load() > 1 {
@@ -122,7 +116,7 @@ CREATE MATERIALIZED VIEW of_key AS SELECT id FROM t;`
 				}
 			}
 			if !slices.Equal(reached, tc.want) {
-				t.Errorf("%s, version %d: row %v reaches %v, want %v", name, tc.version, tc.row, reached, tc.want)
+				t.Errorf("%s: row %v reaches %v, want %v", name, tc.row, reached, tc.want)
 			}
 		}
 	}
@@ -139,7 +133,7 @@ func (o countedOperator) Key(c *plan.KeyContext, key, old []byte, deltas [][]byt
 	return o.Operator.Key(c, key, old, deltas)
 }
 
-// Semantics version 4 passes every update through all steps. The states of failing rows are compared too.
+// A plan with a policy for any step passes every update through all steps. The states of failing rows are compared too.
 func TestSkippedUpdatesChangeNoState(t *testing.T) {
 	t.Parallel()
 	const views = `
@@ -167,8 +161,10 @@ CREATE MATERIALIZED VIEW elements AS SELECT id, unnest(ARRAY[a, c]) AS n FROM t;
 	}
 	for name, table := range updatedTables {
 		for _, tc := range [][2]string{{"fail_view", views}, {"fail_view", views + sink}, {"skip", views}} {
-			outcome := func(version txstate.Semantics) (all []string) {
-				db, entries := table.run(t, table.plan(t, tc[0], tc[1]), version, batches...)
+			outcome := func(policies plan.StepPolicies) (all []string) {
+				pl := table.plan(t, tc[0], tc[1])
+				pl.StepPolicies = policies
+				db, entries := table.run(t, pl, batches...)
 				for _, e := range entries {
 					all = append(all, fmt.Sprint(e.Txid, e.States, e.Sinks, e.Counts.Rejected))
 				}
@@ -183,8 +179,8 @@ CREATE MATERIALIZED VIEW elements AS SELECT id, unnest(ARRAY[a, c]) AS n FROM t;
 				}
 				return append(all, fmt.Sprint(states))
 			}
-			got := outcome(txstate.Semantics5) // later versions also store which servers the events come from
-			for i, want := range outcome(txstate.Semantics4) {
+			got := outcome(nil)
+			for i, want := range outcome(plan.StepPolicies{{Step: "no such step", OnBad: plan.Skip}}) {
 				if got[i] != want {
 					t.Fatalf("%s, %s:\n got %s\nwant %s", name, tc[0], got[i], want)
 				}

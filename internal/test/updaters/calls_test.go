@@ -12,7 +12,6 @@ import (
 	"github.com/tridentd/tridentd/emitter/gen"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/window"
 )
 
@@ -59,14 +58,14 @@ func TestInvalidDeclarations(t *testing.T) {
 }
 
 func TestValidateNamesTheDependenceOnBatches(t *testing.T) {
-	report := must(released.Unwrap(accounts(engine.OnTimer(obeyTimer)).Plan())).Report
+	report := must(accounts(engine.OnTimer(obeyTimer)).Plan()).Report
 	if text := fmt.Sprint(report.BatchDependent); !strings.Contains(text, "timers fire after all its records") {
 		t.Errorf("the report has only %s", text)
 	}
 }
 
 func TestValidateListsTheTableAsUnbounded(t *testing.T) {
-	explained := must(released.Unwrap(accounts(engine.OnTimer(obeyTimer)).Plan())).Explain(1)
+	explained := must(accounts(engine.OnTimer(obeyTimer)).Plan()).Explain(1)
 	if text := fmt.Sprint(explained.Unbounded); !strings.Contains(text, "state accounts grows unless") {
 		t.Errorf("the unbounded states are only %s", text)
 	}

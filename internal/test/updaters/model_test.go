@@ -19,7 +19,6 @@ import (
 	"github.com/tridentd/tridentd/engine/enginetest"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/sink"
@@ -207,7 +206,7 @@ func inputsOf(rounds []round) (all []enginetest.Input) {
 
 // scriptOf is inputsOf for the circumstances that enginetest does not offer. It also returns an empty store.
 func scriptOf(t testing.TB, p *engine.Pipeline, rounds []round) (*scripted.Input, *plan.Plan, *pebblestate.DB) {
-	pl := must(released.Unwrap(p.Plan()))
+	pl := must(p.Plan())
 	var steps []scripted.Step
 	for i, r := range rounds {
 		step := scripted.Step{Clock: second(r.clock), Records: map[batch.Partition][]batch.Record{}}

@@ -10,8 +10,8 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/base/index"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
-	"github.com/tridentd/tridentd/internal/runtime/paging"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/sink"
@@ -35,7 +35,7 @@ func TestPackedTimersAgainstTheModel(t *testing.T) {
 		observed.OnWrites = func(_ batch.Txid, sets []*state.WriteSet) {
 			for _, set := range sets {
 				for _, w := range slices.Concat(set.Shards...) {
-					packed = packed || paging.IsPageKey(w.Key)
+					packed = packed || index.IsPageKey(w.Key)
 				}
 			}
 		}

@@ -16,7 +16,6 @@ import (
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/sink/filesink"
-	"github.com/tridentd/tridentd/txstate"
 	"github.com/tridentd/tridentd/window"
 )
 
@@ -234,29 +233,6 @@ func TestCombineRejectsOnlyTheBadRecord(t *testing.T) {
 	ofBatch := func(s stream) { keep(engine.BatchAggregate[money](byKey(s), "b", oneCurrency)) }
 	twoPartitions := []event{{Key: "ann", N: 1}, {Key: "ann", N: poison, Partition: 1}, {Key: "ann", N: 2, Partition: 1}}
 	leavesNoTrace(t, [][]event{twoPartitions}, true, ofBatch)
-}
-
-func TestOldBatchesRejectAPartialResultAsOneRow(t *testing.T) {
-	input := [][]event{{{Key: "ann", N: 1}}, {{Key: "ann", N: poison}, {Key: "ann", N: 2}}}
-	o := prepare(t, pipeline(engine.Skip, aggregate(combine)), input)
-	for i := range o.input.Batches {
-		o.input.Batches[i].Semantics = txstate.Semantics7
-	}
-	bad := o.run(scripted.Circumstances{}).bad()
-	if len(bad) != 1 {
-		t.Fatalf("rejected %+v", bad)
-	}
-	mustMention(t, fmt.Errorf("%+v", bad[0]), "aggregate x", "ann", "2 values", "offset 1", `"balance":15`)
-}
-
-func TestOldBatchesKeepAFailedCombine(t *testing.T) {
-	o := prepare(t, pipeline(engine.Skip, aggregate(combine)), [][]event{{{Key: "ann", N: 1}, {Key: "ann", N: poison}}})
-	for i := range o.input.Batches {
-		o.input.Batches[i].Semantics = txstate.Semantics6
-	}
-	if got := fmt.Sprint(o.run(scripted.Circumstances{}).state("x")); got != `[[ann 1 1 {"1":1,"13":1}]]` {
-		t.Errorf("rows %s, error %v", got, o.err)
-	}
 }
 
 func TestAResultThatCannotBeStored(t *testing.T) {

@@ -19,7 +19,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -104,7 +103,7 @@ type outcome struct {
 // prepare sets the offsets of the events, and adds a last batch in which all windows close.
 func prepare(t *testing.T, p *engine.Pipeline, batches [][]event) *outcome {
 	t.Helper()
-	pl, err := released.Unwrap(p.Plan())
+	pl, err := p.Plan()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -24,7 +24,6 @@ import (
 	"github.com/tridentd/tridentd/emitter/file/container"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/spec"
 )
@@ -63,7 +62,7 @@ func (in input) rows(t *testing.T, columns, selected string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	pl := must(released.Unwrap(p.Plan()))
+	pl := must(p.Plan())
 	step := scripted.Step{Records: map[batch.Partition][]batch.Record{{Source: "t", Topic: "t"}: in.records}}
 	script := must(scripted.NewScript(pl, "p", map[string][]string{"t": in.header}, []scripted.Step{step}))
 	db := must(scripted.OpenMemory(t.Context(), pl))

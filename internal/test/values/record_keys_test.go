@@ -3,6 +3,7 @@ package values
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -10,6 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tridentd/tridentd/connect/schema"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/test/aged"
+	"github.com/tridentd/tridentd/txstate"
 )
 
 // connection returns the statement that makes a pipeline use the broker.
@@ -191,25 +195,56 @@ func TestATombstoneDoesNotMissItsRow(t *testing.T) {
 	p.exits(0, "replay", "--verify")
 }
 
-// With 'reject', a table checks no keys, as in release d8447103.
-func TestATableWithUncheckedKeysRejectsTombstonesUntilItIsRebuilt(t *testing.T) {
+func TestCheckingTheKeysOfATableThatHasRunNeedsADecision(t *testing.T) {
 	t.Parallel()
 	const table = "t (id int PRIMARY KEY)"
+	const view = "CREATE MATERIALIZED VIEW v AS SELECT sum(id) FROM t"
 	b, p := newBroker(t), newProject(t)
-	b.send(kgo.KeyStringRecord("1", `{"id":1}`), kgo.KeyStringRecord("2", `{"id":2}`), kgo.KeyStringRecord("3", `{"id":3}`))
-	p.run(0, b.keyedTable(table, "tombstone_keys = 'reject',"))
-
-	file := b.keyedTable(table, "") + "CREATE MATERIALIZED VIEW v AS SELECT sum(id) FROM t"
-	p.write("p.sql", file)
-	p.exits(0, "migrate", "--backfill", "v")
-	b.send(tombstone("1"))
-	expectText(t, p.run(0, file), "--rebuild t")
+	b.send(kgo.KeyStringRecord("1", `{"id":1}`), kgo.KeyStringRecord("2", `{"id":2}`), kgo.KeyStringRecord("3", `{"id":3}`), tombstone("1"))
+	p.run(0, b.keyedTable(table, "tombstone_keys = 'reject',")+view)
 	p.selects("TABLE v", "6")
-	p.exits(0, "replay", "--verify")
 
+	file := b.keyedTable(table, "") + view
+	expectText(t, p.run(4, file), "have not been checked")
 	p.exits(0, "migrate", "--rebuild", "t")
 	b.send(tombstone("2"))
 	p.run(0, file)
 	p.selects("TABLE v", "3")
 	p.exits(0, "replay", "--verify")
+}
+
+// With 'reject', a table checks no keys, as in release d8447103.
+func TestTombstonesOfAnOlderTable(t *testing.T) {
+	t.Parallel()
+	const table = "t (id int PRIMARY KEY)"
+	const view = "CREATE MATERIALIZED VIEW v AS SELECT sum(id) FROM t"
+	withoutOption := aged.Edit(func(stored []byte) any {
+		var sources []plan.Part
+		check(t, json.Unmarshal(stored, &sources))
+		sources[0].Settings = slices.DeleteFunc(sources[0].Settings, func(s plan.Setting) bool { return s.Name == plan.DeclaredKeys })
+		return sources
+	})
+	for remedy, want := range map[string]string{"none is needed": "4", "the option": "6", "the command": "3"} {
+		b, p := newBroker(t), newProject(t)
+		rejecting := b.keyedTable(table, "tombstone_keys = 'reject',") + view
+		file := b.keyedTable(table, "") + view
+		b.send(kgo.KeyStringRecord("1", `{"id":1}`), kgo.KeyStringRecord("2", `{"id":2}`), kgo.KeyStringRecord("3", `{"id":3}`))
+		if remedy != "none is needed" {
+			b.send(tombstone("1"))
+		}
+		p.run(0, rejecting)
+		aged.Store(t, p.path("data/p"), "p", txstate.Semantics4, aged.Members{"sources": withoutOption, "script": nil})
+		if remedy != "none is needed" {
+			expectText(t, p.run(4, file), "tombstone_keys = 'reject'", "--rebuild t")
+		}
+		switch remedy {
+		case "the option":
+			file = rejecting
+		case "the command":
+			p.exits(0, "migrate", "--rebuild", "t")
+		}
+		b.send(tombstone("2"))
+		p.run(0, file)
+		p.selects("TABLE v", want)
+	}
 }

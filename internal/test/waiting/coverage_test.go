@@ -14,7 +14,6 @@ import (
 
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/spec"
 )
@@ -104,7 +103,7 @@ func (s *site) compile(language string, v variant) *plan.Plan {
 		s.check(err)
 		p = engine.FromSpec(file)
 	}
-	compiled, err := released.Unwrap(p.Plan())
+	compiled, err := p.Plan()
 	s.check(err)
 	return compiled
 }

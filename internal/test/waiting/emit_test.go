@@ -15,7 +15,7 @@ import (
 
 	_ "modernc.org/sqlite"
 
-	"github.com/tridentd/tridentd/internal/plan/changeplan"
+	"github.com/tridentd/tridentd/internal/change/changeplan"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 

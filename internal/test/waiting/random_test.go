@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tridentd/tridentd/internal/plan/changeplan"
+	"github.com/tridentd/tridentd/internal/change/changeplan"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/engine"
-	"github.com/tridentd/tridentd/internal/plan/changeplan"
+	"github.com/tridentd/tridentd/internal/change/changeplan"
 	"github.com/tridentd/tridentd/window"
 )
 

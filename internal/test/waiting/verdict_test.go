@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/plan/changeplan"
+	"github.com/tridentd/tridentd/internal/change/changeplan"
 )
 
 // The plan says where the rows of the operator and of the view come from. checkRows runs the model on exactly that input,

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"sync/atomic"
 
-	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -208,5 +208,5 @@ func merged(merge MergeFunc, stored, operand []byte) (_ []byte, err error) {
 			return nil, err
 		}
 	}
-	return agg.Folded(operand)
+	return aggcell.Folded(operand)
 }

@@ -117,9 +117,9 @@ func (r *reader) read(rec *batch.Record, l *layout, p *debezium.Parts) (*layout,
 		return nil, err
 	}
 	w := l.schemas.Get(rec, tag, func(ctx context.Context, tag []byte) (_ writerSchema, lasts bool) {
-		s, err := r.registry.AvroOf(ctx, tag)
+		s, err := schemacodec.LookupsOf(r.registry).AvroOf(ctx, tag)
 		if err != nil {
-			return writerSchema{err: err}, schema.Lasts(err)
+			return writerSchema{err: err}, schemacodec.Lasts(err)
 		}
 		return r.compile(s, l), true
 	})
@@ -199,7 +199,7 @@ func typeOf(n *avro.SchemaNode) (debezium.Type, error) {
 // Inspect returns the Inspector of the events that use a registry. A header is the ID of an event's schema.
 func Inspect(registry *schema.Registry, flattened bool) debezium.Inspector {
 	missing := func(header, columns []string) map[string]string {
-		s, err := registry.AvroOf(schemaid.ParseHeader(header))
+		s, err := schemacodec.LookupsOf(registry).AvroOf(schemaid.ParseHeader(header))
 		if err != nil {
 			return nil
 		}

@@ -6,7 +6,6 @@
 package parse
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -19,6 +18,7 @@ import (
 	"github.com/sqlc-dev/oliphant/parser"
 
 	"github.com/tridentd/tridentd/internal/base/pgerror"
+	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/lang/diag"
 )
@@ -82,12 +82,12 @@ func Script(name string, text []byte) (*File, []*Error) { return parse(name, nor
 // Verbatim is Parse for the query of a client. It keeps CR LF, which may be part of a string that a driver has quoted.
 func Verbatim(name, text string) (*File, []*Error) { return parse(name, text, false) }
 
-// normalized returns the text of a file without a byte order mark, and with lines that end in LF.
+// normalized returns the decoded text of a file, with lines that end in LF.
 func normalized(text []byte) string {
 	if len(text) > diag.MaxLargeFileBytes { // parse refuses it
 		return string(text[:diag.MaxLargeFileBytes+1])
 	}
-	return strings.ReplaceAll(string(bytes.TrimPrefix(text, []byte("\ufeff"))), "\r\n", "\n")
+	return strings.ReplaceAll(safetext.Decode(text), "\r\n", "\n")
 }
 
 func parse(name, text string, forPsql bool) (*File, []*Error) {

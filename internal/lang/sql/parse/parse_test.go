@@ -72,7 +72,7 @@ func TestRefusals(t *testing.T) {
 		{"SELECT a FROM t GROUP BY ALL", "GROUP BY 1, 2"},
 		{"SELECT a + INTERVAL 5 MINUTE", "in quotes"},
 		{"SELECT 1\nCREATE VIEW v AS SELECT 1", "2:1: syntax error at \"CREATE\" (end the previous"},
-		{"\xff\xfeS\x00", "save the file as UTF-8"},
+		{"SELECT 'Zo\xeb'", "save the file as UTF-8"},
 		{"SELECT 1\x00; DROP", "1:9: the SQL text is not valid UTF-8"},
 		{`SELECT E'\u12'`, "Unicode escape"},
 		{strings.Repeat(" ", MaxSize+1), "longer than 1024 KiB"},

@@ -16,6 +16,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // Scope resolves the parts of an expression that depend on its query. After a mistake a method returns what
@@ -66,8 +67,8 @@ type Binder struct {
 	Routines Routines
 	// Overrides are the casts and operators that the file declares.
 	Overrides Overrides
-	// Tolerate, if set, takes the mistakes that an earlier release accepted. Otherwise they are like any other.
-	Tolerate func(code pgerror.Code, offset int, hint, format string, args ...any)
+	// InQuery says that the expressions are those of a query, and not of a declaration.
+	InQuery bool
 
 	errs   scalar.Errors
 	custom scalar.Builder // makes the calls of Functions
@@ -86,8 +87,7 @@ type Binder struct {
 
 	collations map[*ast.Node]sqlfunc.Collation // see CollationOf
 
-	lacks       []string // see WithoutCorrections
-	corrections []string
+	constructs  []plan.Construct
 	ordersText  bool // see OrdersText
 	assumptions []Assumption
 
@@ -146,18 +146,34 @@ func (b *Binder) Within(file *parse.File, locale sqlfunc.Locale, types Types, bi
 	}
 }
 
+// Fresh returns a new Binder for the same file.
+func (b *Binder) Fresh() *Binder {
+	return &Binder{
+		File: b.File, Functions: b.Functions, Locale: b.Locale, Types: b.Types, Routines: b.Routines, Overrides: b.Overrides,
+	}
+}
+
+// Note records that the query has a construct.
+func (b *Binder) Note(c plan.Construct) {
+	if !slices.Contains(b.constructs, c) {
+		b.constructs = append(b.constructs, c)
+	}
+}
+
+// Constructs returns what Note has recorded.
+func (b *Binder) Constructs() []plan.Construct { return b.constructs }
+
+// Include notes the Constructs and the OrdersText of a view that another Binder has bound.
+func (b *Binder) Include(constructs []plan.Construct, ordersText bool) {
+	for _, c := range constructs {
+		b.Note(c)
+	}
+	b.ordersText = b.ordersText || ordersText
+}
+
 // Errorf reports a mistake at an offset of the file. hint says what to write instead, and may be empty.
 func (b *Binder) Errorf(code pgerror.Code, offset int, hint, format string, args ...any) sqlfunc.Value {
 	return b.ErrorOf(code, nil, offset, hint, format, args...)
-}
-
-// tolerate is Errorf for a mistake that an earlier release accepted.
-func (b *Binder) tolerate(code pgerror.Code, offset int, hint, format string, args ...any) {
-	if b.Tolerate == nil {
-		b.Errorf(code, offset, hint, format, args...)
-		return
-	}
-	b.Tolerate(code, offset, hint, format, args...)
 }
 
 // ErrorOf is Errorf for a mistake that has a parse.Error.Cause.

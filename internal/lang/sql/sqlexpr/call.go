@@ -190,7 +190,7 @@ func (b *Binder) Call(name string, at int, args ...sqlfunc.Value) sqlfunc.Value 
 	b.checkOperator(name, at, args...)
 	b.noteOperator(name, args...)
 	b.assumeCaseRules(name, args...)
-	v, err := b.CorrectedLocale().Call(name, args...)
+	v, err := b.Locale.Call(name, args...)
 	if sqlfunc.WritesAsText(name, v.Type) {
 		b.assumeStyles(args...)
 	}
@@ -402,7 +402,7 @@ func (b *Binder) SetReturning(call *ast.FuncCall, s Scope) *sqlfunc.Set {
 		return nil
 	}
 	b.checkOverloads(call, argumentTypes(args...))
-	set, err := b.CorrectedLocale().NewSet(name, args...)
+	set, err := b.Locale.NewSet(name, args...)
 	if b.report(at, err) || b.checked(sqlfunc.Value{X: set.List}, at).Bad() {
 		return nil
 	}
@@ -451,9 +451,7 @@ func (b *Binder) Aggregate(call *ast.FuncCall, input Scope, order ...sqlfunc.Sor
 		c.Order = append(c.Order, order...)
 	}
 	b.noteAggregate(c, strings.HasSuffix(c.Name, "_agg"))
-	c.ChecksOverflow = func() bool { return b.Corrects(FloatOverflow) }
-	c.ChecksInfinity = func() bool { return b.Corrects(InfiniteCount) }
-	a, err := b.CorrectedLocale().NewAggregate(c)
+	a, err := b.Locale.NewAggregate(c)
 	b.report(at, err)
 	return a
 }

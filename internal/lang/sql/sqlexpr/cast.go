@@ -7,6 +7,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // Cast converts a value to a type.
@@ -35,7 +36,7 @@ func (b *Binder) convert(v sqlfunc.Value, to sqlfunc.Type, how sqlfunc.Coercion,
 	if v, ok := b.extendedCast(v, to, at); ok {
 		return v
 	}
-	if v.X.Op != scalar.Constant && sqlfunc.ParsesJSONB(v.Type, to) && b.Corrects(JSONBZero) {
+	if v.X.Op != scalar.Constant && sqlfunc.ParsesJSONB(v.Type, to) {
 		v = sqlfunc.WithoutZero(v, to)
 	}
 	b.assumeInputStyle(v.Type, to)
@@ -61,13 +62,14 @@ func (b *Binder) parsed(v sqlfunc.Value, at int) sqlfunc.Value {
 		case err == nil:
 			result.X = constant
 		case !errors.Is(err, scalar.ErrLimit):
-			b.tolerate(pgerror.CodeOf(err), at, "write a valid "+v.Type.String(), "%v", err)
+			b.Errorf(pgerror.CodeOf(err), at, "write a valid "+v.Type.String(), "%v", err)
 			return v
 		}
 	}
-	if !result.Bad() && result.X.Equal(v.X) || !b.Corrects(ParsedCasts) {
+	if !result.Bad() && result.X.Equal(v.X) {
 		return v
 	}
+	b.Note(plan.ParsedCast)
 	return result
 }
 
@@ -105,7 +107,7 @@ func (b *Binder) checkedField(composite *DeclaredType, f Field, v sqlfunc.Value,
 		return checked
 	}
 	b.errs = b.errs[:known]
-	b.tolerate(pgerror.FeatureNotSupported, at, "build the value with ROW(…)",
+	b.Errorf(pgerror.FeatureNotSupported, at, "build the value with ROW(…)",
 		"a cast from text to %s cannot test the constraints of its field %s", composite.Type, f.Name)
 	return v
 }

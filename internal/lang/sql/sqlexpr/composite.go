@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // A composite type is opaque in plans and states. The Binder knows its fields, and converts them to and from its text.
@@ -151,7 +152,11 @@ func (b *Binder) field(v sqlfunc.Value, name string, at int) sqlfunc.Value {
 
 // hasFields reports whether JSON, unnest and tests for null see the fields of a value, or those of its elements.
 func (b *Binder) hasFields(v sqlfunc.Value) bool {
-	return !v.Bad() && b.composite(v.Type.Elem()) != nil && b.Corrects(CompositeFields)
+	if v.Bad() || b.composite(v.Type.Elem()) == nil {
+		return false
+	}
+	b.Note(plan.CompositeFields)
+	return true
 }
 
 // withObjects converts a composite value or an hstore, or each element of an array of them, to t, which is json or
@@ -161,7 +166,10 @@ func (b *Binder) withObjects(v sqlfunc.Value, t sqlfunc.Type, at int) sqlfunc.Va
 	if !v.Type.Elem().IsTime() { // JSON has its own format for those
 		b.assumeStyles(v)
 	}
-	isHstore := !v.Bad() && v.Type.Elem().Extension() == sqltype.Hstore && b.Corrects(HstoreJSON)
+	isHstore := !v.Bad() && v.Type.Elem().Extension() == sqltype.Hstore
+	if isHstore {
+		b.Note(plan.HstoreAsJSON)
+	}
 	switch {
 	case !isHstore && !b.hasFields(v):
 		return v

@@ -3,12 +3,14 @@ package sqlexpr_test
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/compile/planner"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/test/answers"
 	"github.com/tridentd/tridentd/internal/test/interpret"
 )
@@ -119,30 +121,25 @@ func TestAlteredCompositeType(t *testing.T) {
 	}
 }
 
-// A store of an earlier release knows these queries by their former meaning.
-func TestCorrectionsOfDeclaredTypesAndFunctions(t *testing.T) {
+func TestConstructsOfDeclaredTypesAndFunctions(t *testing.T) {
 	const declarations = "CREATE TYPE pair AS (a int, b int); CREATE FUNCTION sign(int) RETURNS int RETURN 0"
-	for expression, want := range map[string]string{
-		"to_json(p)": "composite-fields", "p IS NULL": "composite-fields", "sign(n)": "overloads", "h || 'a=>1'": "overloads",
-		"p::text": "", "sign(1.5)": "", "h || '!'": "", "to_json(h)": "hstore-json",
-		"c::text::hstore": "parsed-casts", "'( 1,2)'::pair": "parsed-casts", "'(1,2)'::pair": "",
+	for expression, want := range map[string][]plan.Construct{
+		"to_json(p)": {plan.CompositeFields}, "p IS NULL": {plan.CompositeFields}, "to_json(h)": {plan.HstoreAsJSON},
+		"sign(n)": {plan.PreferredOverload}, "h || 'a=>1'": {plan.PreferredOverload},
+		"c::text::hstore": {plan.ParsedCast}, "'( 1,2)'::pair": {plan.ParsedCast},
+		"p::text": nil, "sign(1.5)": nil, "h || '!'": nil, "'(1,2)'::pair": nil,
 	} {
 		file := readView(declarations, expression)
 		if len(file.Errors) > 0 {
 			t.Fatalf("%s: %v", expression, file.Errors)
 		}
-		var lacks []string
-		for _, old := range file.Views[0].Bound.Uncorrected() {
-			lacks = append(lacks, old.Lacks...)
-		}
-		if got := strings.Join(lacks, " "); got != want {
-			t.Errorf("%s has the corrections %q, want %q", expression, got, want)
+		if got := file.Views[0].Bound.Constructs; !slices.Equal(got, want) {
+			t.Errorf("%s has the constructs %v, want %v", expression, got, want)
 		}
 	}
 }
 
-// Earlier releases accepted these queries, so they still bind, for the stores that have them.
-func TestExpressionsThatOnlyAnExistingStoreMayHave(t *testing.T) {
+func TestExpressionsThatWouldDifferFromPostgreSQLAreRefused(t *testing.T) {
 	const (
 		types     = "CREATE TYPE pair AS (a int, b int); CREATE TYPE e AS ENUM ('x'); CREATE DOMAIN d AS int;"
 		toVarchar = "CREATE CAST (e AS varchar) WITH FUNCTION f(e);"
@@ -183,10 +180,8 @@ func TestExpressionsThatOnlyAnExistingStoreMayHave(t *testing.T) {
 		{"", "'a'::hstore", true},
 	} {
 		file := readView(types+c.declarations, c.expression)
-		if len(file.Errors) > 0 {
-			t.Errorf("%v: %v", c, file.Errors)
-		} else if mistakes := file.Views[0].Bound.Tolerated; (len(mistakes) > 0) != c.refused {
-			t.Errorf("%v: the mistakes are %v", c, mistakes)
+		if isRefused(t, file) != c.refused {
+			t.Errorf("%v: the mistakes are %v", c, file.Errors)
 		}
 	}
 }
@@ -228,12 +223,8 @@ func TestOverridesThatEqualTheBuiltInOnesAreAccepted(t *testing.T) {
 		{"f(numeric, int) RETURNS bool RETURN $1 <= $2::numeric" + less, "1.5 < n", false},
 	} {
 		file := readView(types+"CREATE FUNCTION "+c.function, c.expression)
-		if len(file.Errors) > 0 {
-			t.Errorf("%v: %v", c, file.Errors)
-			continue
-		}
-		if mistakes := file.Views[0].Bound.Tolerated; (len(mistakes) == 0) != c.equal {
-			t.Errorf("%v: the mistakes are %v", c, mistakes)
+		if isRefused(t, file) == c.equal {
+			t.Errorf("%v: the mistakes are %v", c, file.Errors)
 		}
 		if script, _ := file.TextOf(file.Script()); c.equal && !strings.Contains(script, "CREATE FUNCTION") {
 			t.Errorf("%v: the stored script lacks the function:\n%s", c, script)

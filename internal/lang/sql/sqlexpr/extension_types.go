@@ -6,6 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 func withoutSchema(name string) string { return name[strings.LastIndexByte(name, '.')+1:] }
@@ -31,7 +32,8 @@ func (b *Binder) binary(op string, l, r sqlfunc.Value, at int) sqlfunc.Value {
 // besideHstore converts an operand v of || to an hstore if the other operand is one, and v is a parameter or a literal
 // with key-value pairs. With any other literal, || concatenates texts.
 func (b *Binder) besideHstore(v sqlfunc.Value, other sqlfunc.Type, at int) sqlfunc.Value {
-	if other.Extension() == sqltype.Hstore && (sqlfunc.IsHstoreLiteral(v) || v.Inferred != nil) && b.Corrects(Overloads) {
+	if other.Extension() == sqltype.Hstore && (sqlfunc.IsHstoreLiteral(v) || v.Inferred != nil) {
+		b.Note(plan.PreferredOverload)
 		return b.convert(v, other, sqlfunc.Implicit, at)
 	}
 	return v
@@ -41,7 +43,7 @@ func (b *Binder) besideHstore(v sqlfunc.Value, other sqlfunc.Type, at int) sqlfu
 func (b *Binder) keyed(values []sqlfunc.Value) []sqlfunc.Value {
 	all := make([]sqlfunc.Value, len(values))
 	for i, v := range values {
-		all[i] = b.CorrectedLocale().Keyed(v)
+		all[i] = b.Locale.Keyed(v)
 	}
 	return all
 }

@@ -50,7 +50,7 @@ func (b *Binder) comparableRows(x, item operand) (row, converted operand, ok boo
 		return nil, nil, false
 	}
 	for i := range x {
-		l, r, err := b.CorrectedLocale().Comparable("=", x[i], item[i])
+		l, r, err := b.Locale.Comparable("=", x[i], item[i])
 		if err != nil || !l.X.Deterministic() || r.X.Op != scalar.Constant && !isOfParameters(r) {
 			return nil, nil, false
 		}

@@ -109,7 +109,7 @@ func (b *Binder) notDistinct(l, r operand, at int) sqlfunc.Value {
 	}
 	var all []*scalar.Expr
 	for i := range l {
-		x, y, err := b.CorrectedLocale().Comparable("IS DISTINCT FROM", l[i], r[i])
+		x, y, err := b.Locale.Comparable("IS DISTINCT FROM", l[i], r[i])
 		if b.report(at, err) {
 			return sqlfunc.Value{}
 		}
@@ -123,7 +123,7 @@ func (b *Binder) nullIf(l, r sqlfunc.Value, at int) sqlfunc.Value {
 	if anyBad(l, r) {
 		return sqlfunc.Value{}
 	}
-	first, second, err := b.CorrectedLocale().Comparable("NULLIF", l, r)
+	first, second, err := b.Locale.Comparable("NULLIF", l, r)
 	if b.report(at, err) {
 		return sqlfunc.Value{}
 	}
@@ -191,7 +191,7 @@ func (b *Binder) in(e *ast.A_Expr, s Scope) sqlfunc.Value {
 
 // inList tests x against constants and parameters that have its type.
 func (b *Binder) inList(x sqlfunc.Value, list []sqlfunc.Value, at int) sqlfunc.Value {
-	x = b.CorrectedLocale().Keyed(x)
+	x = b.Locale.Keyed(x)
 	list = b.keyed(list)
 	if slices.ContainsFunc(list, isOfParameters) {
 		return b.at(at)(sqlfunc.InParameters(x, list))
@@ -233,7 +233,7 @@ func (b *Binder) quantified(op string, all bool, x, array sqlfunc.Value, at int)
 	b.checkOperator(op, at, x, sqlfunc.Null(array.Type.Elem()))
 	b.noteOperator(op, x, array)
 	b.assumeCaseRules(op, x, array)
-	return b.at(at)(b.CorrectedLocale().Quantified(op, all, x, array))
+	return b.at(at)(b.Locale.Quantified(op, all, x, array))
 }
 
 // inElements tests x against the elements of a constant array.
@@ -343,7 +343,7 @@ func (b *Binder) extreme(e *ast.MinMaxExpr, s Scope) sqlfunc.Value {
 	return b.oneOf(word, int(e.Location), b.bindAll(e.Args, s), func(all ...sqlfunc.Value) sqlfunc.Value {
 		b.NoteOrder(all...)
 		at := int(e.Location)
-		return b.Ordered(b.at(at)(b.CorrectedLocale().Extreme(word == "GREATEST", b.keyed(all)...)), at)
+		return b.Ordered(b.at(at)(b.Locale.Extreme(word == "GREATEST", b.keyed(all)...)), at)
 	})
 }
 

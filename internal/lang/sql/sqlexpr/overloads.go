@@ -162,13 +162,13 @@ func (b *Binder) reportRival(call *ast.FuncCall, r rival) {
 	}
 	switch at := int(call.Location); {
 	case r.Statement == nil:
-		b.tolerate(pgerror.FeatureNotSupported, at, hint,
+		b.Errorf(pgerror.FeatureNotSupported, at, hint,
 			"this call fits %s, which is declared with CREATE AGGREGATE, and that is not supported", own)
 	case !r.isPlain():
-		b.tolerate(pgerror.FeatureNotSupported, at, hint,
+		b.Errorf(pgerror.FeatureNotSupported, at, hint,
 			"this call fits %s, and user-defined window functions are not supported", own)
 	default:
-		b.tolerate(pgerror.FeatureNotSupported, at, "write "+own+", or "+builtin,
+		b.Errorf(pgerror.FeatureNotSupported, at, "write "+own+", or "+builtin,
 			"this call fits the declared function %s, which must be called with its schema", own)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
 )
 
@@ -153,9 +154,20 @@ func TestAClockBeforeTheCatalogIsNotBoundAsBuiltIn(t *testing.T) {
 func checkRefusal(t *testing.T, script string, refused bool) {
 	t.Helper()
 	file := sqlfile.Read("p.sql", overloadTables+script, nil, func(string) bool { return false })
-	if len(file.Errors) > 0 {
-		t.Errorf("%s: %v", script, file.Errors)
-	} else if mistakes := file.Views[0].Bound.Tolerated; (len(mistakes) > 0) != refused {
-		t.Errorf("%s: the mistakes are %v", script, mistakes)
+	if isRefused(t, file) != refused {
+		t.Errorf("%s: the mistakes are %v", script, file.Errors)
 	}
+}
+
+// isRefused reports whether a file has a mistake. Each must be a construct that is not supported or an invalid literal,
+// and say what to write instead.
+func isRefused(t *testing.T, file *sqlfile.File) bool {
+	t.Helper()
+	for _, m := range file.Errors {
+		isExpected := m.Code == pgerror.FeatureNotSupported || strings.HasPrefix(m.Hint, "write a valid ")
+		if !isExpected || m.Hint == "" {
+			t.Errorf("unexpected mistake %s: %s (hint %q)", m.Code, m.Msg, m.Hint)
+		}
+	}
+	return len(file.Errors) > 0
 }

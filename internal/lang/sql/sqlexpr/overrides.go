@@ -98,7 +98,7 @@ func (b *Binder) checkCast(from, to CastType, at int) {
 		if b.castEqualsBuiltin(i, from.Type, to.Type) {
 			continue
 		}
-		b.tolerate(pgerror.FeatureNotSupported, at,
+		b.Errorf(pgerror.FeatureNotSupported, at,
 			"call "+c.Function.String()+" instead, or remove that statement from the pipeline if the built-in conversion is meant",
 			"this conversion uses the function of CREATE CAST (%s AS %s), which is not supported", c.From, c.To)
 		return
@@ -157,7 +157,7 @@ func (b *Binder) checkOperator(name string, at int, args ...sqlfunc.Value) {
 		if b.operatorEqualsBuiltin(i, args) {
 			continue
 		}
-		b.tolerate(pgerror.FeatureNotSupported, at,
+		b.Errorf(pgerror.FeatureNotSupported, at,
 			"call "+o.Function.String()+" instead, or remove that statement from the pipeline if the built-in operator is meant",
 			"this %s is declared with CREATE OPERATOR, which is not supported", name)
 		return

@@ -46,9 +46,9 @@ func (b *Binder) equalsBuiltin(c comparison) bool {
 	if b.comparing == maxComparisonDepth {
 		return false
 	}
-	plain := b.WithoutCorrections(b.lacks)
+	plain := b.Fresh()
 	plain.Overrides = Overrides{}
-	trial := b.WithoutCorrections(b.lacks)
+	trial := b.Fresh()
 	trial.Overrides = c.others
 	trial.Limit = b.Limit
 	trial.comparing = b.comparing + 1

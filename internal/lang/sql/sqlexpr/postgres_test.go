@@ -17,7 +17,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -525,13 +525,13 @@ func reduce(t *testing.T, p sqlfunc.Part, all []value.Value) value.Value {
 	case name == "max":
 		return all[len(all)-1]
 	}
-	totals := agg.NewTotals(p.Fn.Name, p.Args[0].Type.Kind.String())
+	totals := aggcell.NewTotals(p.Fn.Name, p.Args[0].Type.Kind.String())
 	for _, v := range all {
 		if err := totals.Add(v, false); err != nil {
 			t.Fatal(err)
 		}
 	}
-	results, err := agg.Results(nil, totals.AppendCell(nil))
+	results, err := aggcell.Results(nil, totals.AppendCell(nil))
 	if err != nil {
 		t.Fatal(err)
 	}

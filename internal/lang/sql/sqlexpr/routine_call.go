@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // This file finds the Routine that a call means, and converts the arguments.
@@ -143,7 +144,11 @@ func (b *Binder) meansBuiltin(call *ast.FuncCall, declared *invocation, args []s
 	case isInOwnSchema(call):
 		return false
 	}
-	return !sqlfunc.PrefersDeclared(name, declared.types, sqlfunc.Types(args)) || !b.Corrects(Overloads)
+	if !sqlfunc.PrefersDeclared(name, declared.types, sqlfunc.Types(args)) {
+		return true
+	}
+	b.Note(plan.PreferredOverload)
+	return false
 }
 
 // choose returns the overload that fits the arguments of a call.

@@ -59,7 +59,7 @@ func (b *Binder) schemaHiding(n *ast.TypeName) string {
 
 // checkTypeName reports a MisreadType in a query. A declaration keeps the mistake for the queries that use it.
 func (b *Binder) checkTypeName(n *ast.TypeName) {
-	if b.Tolerate == nil && !b.AdHoc {
+	if !b.InQuery && !b.AdHoc {
 		return
 	}
 	b.ReportMisread(b.MisreadType(n), int(n.Location))
@@ -68,13 +68,13 @@ func (b *Binder) checkTypeName(n *ast.TypeName) {
 // ReportMisread reports the use of a declaration in which a name means something else in PostgreSQL. m may be nil.
 func (b *Binder) ReportMisread(m *parse.Error, at int) {
 	if m != nil {
-		b.tolerate(m.Code, at, m.Hint, "%s", m.Msg)
+		b.Errorf(m.Code, at, m.Hint, "%s", m.Msg)
 	}
 }
 
 // checkSignatureType is checkTypeName for a parameter or a result, whose type was resolved by CREATE FUNCTION.
 func (b *Binder) checkSignatureType(in *invocation, n *ast.TypeName) {
-	if b.Tolerate == nil && !b.AdHoc {
+	if !b.InQuery && !b.AdHoc {
 		return
 	}
 	declaring := &Binder{Types: b.Types, SearchPath: in.SearchPath}

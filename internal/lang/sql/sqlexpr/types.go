@@ -207,7 +207,7 @@ func modifiers(n *ast.TypeName) (all []int) {
 
 // Ordered returns a value that is compared, sorted or grouped by. It reports one whose type does not allow that.
 func (b *Binder) Ordered(v sqlfunc.Value, at int) sqlfunc.Value {
-	return b.at(at)(b.CorrectedLocale().Ordered(v))
+	return b.at(at)(b.Locale.Ordered(v))
 }
 
 // codeOfModifier returns the SQLSTATE for the modifiers of a type that have been refused.

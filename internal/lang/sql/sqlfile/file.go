@@ -372,8 +372,7 @@ func (r *reader) bind(rel *sqlquery.Relation) *sqlquery.Query {
 	if q != nil {
 		r.Definitions[rel.Name] = Definition{At: rel.At, Reads: q.Reads, Bound: q, Calls: b.Called(), Uses: uses}
 		if m := r.compareMeaning(rel, r.Definitions[rel.Name]); m != nil {
-			rel.Misread = m
-			return r.bind(rel)
+			r.Errors = append(r.Errors, m)
 		}
 	}
 	r.noteCalled(b)
@@ -391,7 +390,7 @@ func (r *reader) bindForKeys(q *Query, rel *sqlquery.Relation) {
 	exprs := r.newBinder()
 	catalog := slices.Clone(r.catalog)
 	q.BindWithKey = func(key *algebra.SinkKey) (*sqlquery.Query, []*parse.Error) {
-		fresh := exprs.WithoutCorrections(nil)
+		fresh := exprs.Fresh()
 		bound := sqlquery.BindWithKey(fresh, catalog, rel, key)
 		return bound, fresh.Errors()
 	}

@@ -140,7 +140,7 @@ func (r *reader) compareMeaning(rel *sqlquery.Relation, d Definition) *parse.Err
 	switch {
 	case r.appliesSetConfig:
 		r.meanings[rel.At] = append(r.meanings[rel.At], r.meaningOf(d)) // replacing a view binds its readers again
-	case r.skipsPath && len(d.Bound.Tolerated) == 0 && !slices.Contains(r.meanings[rel.At], r.meaningOf(d)):
+	case r.skipsPath && !slices.Contains(r.meanings[rel.At], r.meaningOf(d)):
 		return &parse.Error{
 			Code: pgerror.FeatureNotSupported, Offset: rel.At,
 			Msg:  "set_config('search_path', …) changes the meaning of a name that " + rel.Name + " uses, which is not supported",
@@ -154,7 +154,6 @@ func (r *reader) compareMeaning(rel *sqlquery.Relation, d Definition) *parse.Err
 // also decides the names that they get.
 func (r *reader) meaningOf(d Definition) string {
 	var text strings.Builder
-	fmt.Fprintln(&text, "mistakes", len(d.Bound.Tolerated))
 	for _, f := range d.Calls {
 		fmt.Fprintln(&text, "function", f.CreatedAt)
 	}

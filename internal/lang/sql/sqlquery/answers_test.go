@@ -89,12 +89,9 @@ func TestKeysThatDifferOnlyInSpelling(t *testing.T) {
 		"SELECT id + 1 AS a FROM customers c GROUP BY a, ROLLUP (c.id + 1, name)":          false,
 		"SELECT id AS a, id AS b FROM customers GROUP BY a, ROLLUP (b)":                    false,
 	} {
-		q, err := db.Bind(query)
-		if err != nil {
-			t.Fatalf("%s: %v", query, err)
-		}
-		if got := len(q.Tolerated) > 0; got != refused {
-			t.Errorf("%s: refused is %v, want %v", query, got, refused)
+		_, err := db.Bind(query)
+		if (err != nil) != refused || refused && !strings.Contains(err.Error(), "written differently") {
+			t.Errorf("%s gives %v, want refused = %v", query, err, refused)
 		}
 	}
 }
@@ -105,12 +102,5 @@ func TestCountOfAFieldOfAnInfiniteTime(t *testing.T) {
 	db := openTables(t)
 	if _, err := db.Query(query); err == nil || !strings.Contains(err.Error(), "infinite") {
 		t.Errorf("the error is %v", err)
-	}
-	q, err := db.Bind(query)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if q.Uncorrected() == nil {
-		t.Error("a store that has the query from an earlier release would not recognize it")
 	}
 }

@@ -14,13 +14,5 @@ func (q *Query) AsFinal() *Query {
 	if q.WithCopies != nil {
 		final.WithCopies = sync.OnceValue(func() *Query { return q.WithCopies().AsFinal() })
 	}
-	if q.Uncorrected != nil {
-		final.Uncorrected = sync.OnceValue(func() (all []*Query) {
-			for _, old := range q.Uncorrected() {
-				all = append(all, old.AsFinal())
-			}
-			return all
-		})
-	}
 	return &final
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
-	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // The bits of ast.WindowDef.FrameOptions. The bit for the end of a frame is twice that for its start.
@@ -120,9 +120,10 @@ func (w *windows) withoutZeroOffsets(f frame, at int) frame {
 		}
 	}
 	isEmpty := plain.start.side > plain.end.side // as from 1 FOLLOWING to 0 FOLLOWING
-	if isEmpty || !changed || !w.Corrects(sqlexpr.ZeroOffsets) {
+	if isEmpty || !changed {
 		return f
 	}
+	w.Note(plan.ZeroOffset)
 	return plain
 }
 

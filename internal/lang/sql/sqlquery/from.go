@@ -202,11 +202,9 @@ func (b *binder) firstUse(v *Relation, at int) relation {
 	if r, ok := b.refer(v); ok {
 		return r
 	}
-	own := len(b.tolerated)
 	r := b.named(v)
 	if v.Materialized {
 		r = b.stored(v, r)
-		b.tolerated = b.tolerated[:own] // the view's own query reports its mistakes
 	}
 	return r
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // A generated column is not in the rows of its table. Each query that reads it computes it from the other columns.
@@ -22,7 +23,6 @@ type Generation struct {
 	result algebra.Column        // has an ID that table does not use
 
 	assumptions []sqlexpr.Assumption
-	withoutICU  *Generation // nil unless the correction sqlexpr.ICUCase applies
 }
 
 // Equal reports whether two expressions over the same columns compute the same value in the same way.
@@ -98,11 +98,6 @@ func BindGenerated(exprs *sqlexpr.Binder, table *Relation, c Column, n *ast.Node
 	g.table = rows.node
 	g.result = b.ids.New(c.Name, c.Type.Column())
 	g.assumptions = exprs.Assumptions()
-	if slices.Contains(exprs.Corrections(), sqlexpr.ICUCase) {
-		earlier := exprs.WithoutCorrections([]string{sqlexpr.ICUCase})
-		earlier.SearchPath = exprs.SearchPath
-		g.withoutICU = BindGenerated(earlier, table, c, n)
-	}
 	return g
 }
 
@@ -128,9 +123,6 @@ func (b *binder) withGenerated(t *Relation, rows relation) relation {
 			continue
 		}
 		g := c.Generated
-		if g.withoutICU != nil && !b.Corrects(sqlexpr.ICUCase) {
-			g = g.withoutICU
-		}
 		b.Assume(g.assumptions...)
 		renamed := algebra.Renaming{}
 		for _, input := range table.Into {
@@ -152,7 +144,8 @@ func (b *binder) withGenerated(t *Relation, rows relation) relation {
 	return rows
 }
 
-// withoutUncomputed applies sqlexpr.NeedlessTies to the columns that order the rows of a node after the decided ones.
+// withoutUncomputed takes the columns that order the rows of a node after the decided ones. It leaves out each generated
+// column that cannot be computed, if its table's key has broken the ties already.
 func (b *binder) withoutUncomputed(in *algebra.Node, decided, ties []algebra.ID) []algebra.ID {
 	in.Contains(func(n *algebra.Node) bool {
 		if n.Op != algebra.Table || len(n.Keys) == 0 {
@@ -165,7 +158,8 @@ func (b *binder) withoutUncomputed(in *algebra.Node, decided, ties []algebra.ID)
 				continue
 			}
 			mayDiffer := func(key algebra.ID) bool { return !slices.Contains(decided, key) && !slices.Contains(ties[:i], key) }
-			if !slices.ContainsFunc(n.Keys, mayDiffer) && b.Corrects(sqlexpr.NeedlessTies) {
+			if !slices.ContainsFunc(n.Keys, mayDiffer) {
+				b.Note(plan.NeedlessTie)
 				ties = slices.Delete(ties, i, i+1)
 			}
 		}

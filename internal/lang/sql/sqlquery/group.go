@@ -14,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // grouping collects the keys and the aggregate functions of a query, and then builds its aggregate.
@@ -217,19 +218,21 @@ func (g *grouping) bindKey(n *ast.Node, targets []*target) (_ *groupKey, express
 		expression = targets[i].node
 	} else {
 		expression = n
-		v := g.CorrectedLocale().Keyed(g.rows.value(n))
+		v := g.Locale.Keyed(g.rows.value(n))
 		i = slices.IndexFunc(targets, func(t *target) bool { return same(g.twins[t], v) })
-		if i < 0 || !g.Corrects(sqlexpr.GroupingAliases) {
+		if i < 0 {
 			return g.key(v, sqlexpr.ColumnName(n)), n
 		}
+		g.Note(plan.GroupingAlias)
 	}
 	t := targets[i]
 	switch twin := g.twins[t]; {
 	case t.key != nil:
-	case !twin.Bad() && g.Corrects(sqlexpr.GroupingAliases):
-		t.key = g.newKey(g.CorrectedLocale().Keyed(twin), t.name)
+	case !twin.Bad():
+		g.Note(plan.GroupingAlias)
+		t.key = g.newKey(g.Locale.Keyed(twin), t.name)
 	default:
-		t.key = g.key(g.CorrectedLocale().Keyed(g.typed(t.bind(g.rows), t.at)), t.name)
+		t.key = g.key(g.Locale.Keyed(g.typed(t.bind(g.rows), t.at)), t.name)
 	}
 	return t.key, expression
 }

@@ -62,7 +62,7 @@ func (g *grouping) checkSpellings(sets [][]*ast.Node, mentions map[*ast.Node]men
 			}
 			separates := func(set []int) bool { return slices.Contains(set, i) != slices.Contains(set, j) }
 			if slices.ContainsFunc(has, separates) {
-				g.tolerate(pgerror.FeatureNotSupported, max(m.at, earlier.at),
+				g.Errorf(pgerror.FeatureNotSupported, max(m.at, earlier.at),
 					"write both in the same way, and give each an alias if they should be two keys",
 					"this key of the grouping sets has the same value as another one that is written differently")
 				return

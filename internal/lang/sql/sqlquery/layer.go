@@ -62,12 +62,9 @@ func (b *binder) refer(v *Relation) (_ relation, ok bool) {
 	if q == nil {
 		return relation{}, false
 	}
-	b.Include(q.corrections, q.OrdersText)
+	b.Include(q.Constructs, q.OrdersText)
 	b.Assume(q.Assumptions...)
 	b.below = append(b.below, q.Views...)
-	if v.Plain && b.referring != toAll {
-		b.tolerated = append(b.tolerated, q.Tolerated[:min(len(q.Tolerated), 1)]...)
-	}
 	node, renamed := b.ids.Refer(q.layer())
 	r := q.whole.mapped(renamed.Expr)
 	r.node = node
@@ -86,7 +83,6 @@ func (b *binder) referable(v *Relation) *Query {
 		}
 		q = q.forPlanning()
 	}
-	q = q.lacking(b.lacks)
 	if q == nil || q.layer() == nil {
 		return nil
 	}
@@ -116,22 +112,6 @@ func (b *binder) countUse(v *Relation) {
 // multiplies reports whether a plain view repeats views that repeat others: see maxRepeats.
 func (q *Query) multiplies() bool {
 	return q.uses.direct > 1 && q.uses.nested > maxRepeats+2*(len(q.Views)+q.uses.direct)
-}
-
-// lacking returns the one of q's bindings that a binder would produce without the named corrections, or nil if there is
-// none. q may be nil.
-func (q *Query) lacking(corrections []string) *Query {
-	if q == nil {
-		return nil
-	}
-	isLacking := func(name string) bool { return slices.Contains(corrections, name) }
-	applies := func(name string) bool { return !isLacking(name) }
-	for bound := range q.Bindings {
-		if !slices.ContainsFunc(bound.corrections, isLacking) && !slices.ContainsFunc(bound.Lacks, applies) {
-			return bound
-		}
-	}
-	return nil
 }
 
 // ForgetReaders keeps later queries from referring to what has been bound over a view that is replaced.

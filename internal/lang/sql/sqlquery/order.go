@@ -218,7 +218,7 @@ func (b *binder) sorted(n *algebra.Node, order []sortKey) (_ *algebra.Node, all 
 			add("is_null", sqlfunc.IsNull(o.X), o.nullsFirst)
 		}
 		b.NoteOrder(o.Value)
-		add("key", b.CorrectedLocale().OrderKey(o.Value), o.descending)
+		add("key", b.Locale.OrderKey(o.Value), o.descending)
 	}
 	return n, all
 }

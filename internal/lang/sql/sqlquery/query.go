@@ -7,7 +7,6 @@ package sqlquery
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"sync"
 
@@ -22,6 +21,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // Column is a column of a table, or a result of a query.
@@ -70,7 +70,7 @@ type Relation struct {
 	Unreadable string
 	// Broken is true if a mistake in the relation has been reported. Reading it then causes no further ones.
 	Broken bool
-	// Misread is set if a name in the declaration means something else in PostgreSQL. It becomes one of Query.Tolerated.
+	// Misread is set if a type name in a table means another type in PostgreSQL. A query that reads the table is refused.
 	Misread *parse.Error
 
 	sinkKey        *algebra.SinkKey // see BindWithKey
@@ -102,23 +102,18 @@ type Query struct {
 	// Assumptions includes those of the views that it reads.
 	Assumptions []sqlexpr.Assumption
 
-	// Uncorrected returns the query as earlier releases bound it, the newest first, or nil if no correction applies. It
-	// binds on its first call, because only a store of such a release needs the result. Only Bind sets it.
-	Uncorrected func() []*Query
-	// Lacks names the corrections that an element of Uncorrected is without, sorted.
-	Lacks []string
-	// Tolerated are mistakes that an earlier release accepted. The query may run only in a store that has it already.
-	Tolerated []*parse.Error
+	// Constructs includes those of the views that it reads.
+	Constructs []plan.Construct
 
 	// Order has the leading keys of a materialized view's ORDER BY that it selects. LacksSortKeys says that there are more.
 	Order         []OrderColumn
 	LacksSortKeys bool
-	// PartlyGuarded is set by BindWithSortKeys. It is the query as release 7e3183f9 bound it, in which a key that exceeds the
-	// limit on memory can fail its row. Its stored rows are valid, so it lacks no correction.
-	PartlyGuarded *Query
+	// ForSplit is set by BindWithSortKeys. It is the query to split into stored parts, in which a key that exceeds the
+	// limit on memory can fail its row.
+	ForSplit *Query
 
-	// WithCopies is nil unless the query refers to layers. It binds the query with copies of those views, as release
-	// d8447103 and earlier ones did. Its result is nil if that is too large.
+	// WithCopies is nil unless the query refers to layers. It binds the same query with copies of those views, which can
+	// give it another digest. Its result is nil if that is too large.
 	WithCopies func() *Query
 
 	result relation
@@ -126,7 +121,6 @@ type Query struct {
 	// These are for the queries that refer to it.
 	layer       func() *algebra.Layer // see newLayer
 	whole       relation              // result, with all of its order
-	corrections []string              // that have been applied
 	uses        plainUses
 	forPlanning func() *Query // binds a plain view with toMaintained
 }
@@ -134,14 +128,14 @@ type Query struct {
 // Bind binds a named query, which may read the relations in catalog. It returns nil if exprs has reported a mistake, or
 // if the query reads a broken relation.
 func Bind(exprs *sqlexpr.Binder, catalog []*Relation, r *Relation) *Query {
-	q := bindReleases(exprs, catalog, r, referringOf(r))
+	q := bind(&binder{Binder: exprs, catalog: catalog, referring: referringOf(r)}, r)
 	r.bound = q
 	if q == nil {
 		return nil
 	}
 	later := func(to referring) func() *Query {
-		fresh := exprs.WithoutCorrections(nil)
-		return sync.OnceValue(func() *Query { return bindReleases(fresh, catalog, r, to) })
+		fresh := exprs.Fresh()
+		return sync.OnceValue(func() *Query { return bind(&binder{Binder: fresh, catalog: catalog, referring: to}, r) })
 	}
 	if r.Plain {
 		q.forPlanning = later(toMaintained)
@@ -149,51 +143,6 @@ func Bind(exprs *sqlexpr.Binder, catalog []*Relation, r *Relation) *Query {
 		q.WithCopies = later(toNone)
 	}
 	return q
-}
-
-// bindReleases binds a query with its Uncorrected forms.
-func bindReleases(exprs *sqlexpr.Binder, catalog []*Relation, r *Relation, to referring) *Query {
-	q := bind(&binder{Binder: exprs, catalog: catalog, referring: to}, r)
-	if q != nil {
-		if !q.hasLayers() { // so that WithCopies is needed for all bindings or for none
-			to = toNone
-		}
-		fresh := exprs.WithoutCorrections(nil)
-		q.Uncorrected = sync.OnceValue(func() []*Query { return bindUncorrected(fresh, catalog, r, to, q.corrections) })
-	}
-	return q
-}
-
-// bindUncorrected returns Query.Uncorrected for a query to which some corrections apply.
-func bindUncorrected(exprs *sqlexpr.Binder, catalog []*Relation, r *Relation, to referring, corrections []string) (all []*Query) {
-	var lacks []string
-	for _, added := range sqlexpr.CorrectionsByRelease {
-		applied := slices.DeleteFunc(slices.Clone(corrections), func(name string) bool { return !slices.Contains(added, name) })
-		if len(applied) == 0 {
-			continue
-		}
-		lacks = slices.Concat(lacks, applied)
-		slices.Sort(lacks)
-		b := &binder{Binder: exprs.WithoutCorrections(lacks), catalog: catalog, referring: to, lacks: lacks}
-		if old := bind(b, r); old != nil {
-			old.Lacks = lacks
-			all = append(all, old)
-		}
-	}
-	return all
-}
-
-// Bindings yields the query, and then its Uncorrected forms. Each is followed by its PartlyGuarded form, if it has one.
-func (q *Query) Bindings(yield func(*Query) bool) {
-	yieldForms := func(q *Query) bool { return yield(q) && (q.PartlyGuarded == nil || yield(q.PartlyGuarded)) }
-	if !yieldForms(q) || q.Uncorrected == nil {
-		return
-	}
-	for _, old := range q.Uncorrected() {
-		if !yieldForms(old) {
-			return
-		}
-	}
 }
 
 // BindForKeys is Bind for finding out which columns identify the results, and which can be null. Its tree must not be
@@ -208,12 +157,12 @@ func bind(b *binder, r *Relation) *Query {
 	b.views = map[*Relation]relation{}
 	b.at = r.At
 	b.reads = map[*Relation][]string{}
-	b.Tolerate = b.tolerate
+	b.InQuery = true
 	result := b.stored(r, b.withSinkKey(r, b.named(r)))
 	if b.failed() {
 		return nil
 	}
-	q := &Query{Root: result.node.On(slices.Concat(result.node.In, b.ids.Shared())...), IDs: b.ids, Tolerated: b.tolerated}
+	q := &Query{Root: result.node.On(slices.Concat(result.node.In, b.ids.Shared())...), IDs: b.ids}
 	q.Views = b.below
 	for view := range b.views { // order: sorted below
 		q.Views = append(q.Views, view.Name)
@@ -222,7 +171,7 @@ func bind(b *binder, r *Relation) *Query {
 	q.Views = slices.Compact(q.Views)
 	q.whole = result
 	q.uses = b.uses
-	q.corrections = b.Corrections()
+	q.Constructs = b.Constructs()
 	root, ids := q.Root, b.ids.Fork()
 	q.layer = sync.OnceValue(func() *algebra.Layer { return newLayer(root, ids, result, r.Plain) })
 	q.Reads = slices.Compact(slices.Sorted(slices.Values(b.reads[r])))
@@ -253,11 +202,9 @@ type binder struct {
 
 	referring referring
 	uses      plainUses
-	lacks     []string // see Query.Lacks
 	below     []string // the views that its layers read
 
 	defining      *Relation // whose query is being bound; nil for an ad hoc query
-	tolerated     []*parse.Error
 	outermost     outermost
 	groupsByValue bool // see BindForKeys
 
@@ -265,15 +212,6 @@ type binder struct {
 	varying  []string // the shared subtrees that make volatile calls for each row of an enclosing query
 
 	callAt int // the offset of the aggregate or window function that is being bound
-}
-
-// tolerate reports a mistake for Query.Tolerated. No store has an ad hoc query, so there it is a mistake like any other.
-func (b *binder) tolerate(code pgerror.Code, offset int, hint, format string, args ...any) {
-	if b.outermost.AdHoc != nil {
-		b.Errorf(code, offset, hint, format, args...)
-		return
-	}
-	b.tolerated = append(b.tolerated, &parse.Error{Code: code, Offset: offset, Msg: fmt.Sprintf(format, args...), Hint: hint})
 }
 
 func (b *binder) failed() bool { return b.broken || len(b.Errors()) > 0 }
@@ -311,7 +249,6 @@ func (r relation) values() (all []sqlfunc.Value) {
 
 // named binds the query of a view or a sink.
 func (b *binder) named(r *Relation) relation {
-	b.ReportMisread(r.Misread, r.At)
 	reader, path := b.defining, b.SearchPath
 	b.defining, b.SearchPath = r, r.SearchPath
 	result := b.renamed(b.query(r.Select, nil, nil), r.Aliases, r.Name, r.At)

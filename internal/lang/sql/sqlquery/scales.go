@@ -6,7 +6,6 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
-	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 )
 
 // addScales computes the scales that a view stores with each row. It returns their column, if there are any.
@@ -18,7 +17,7 @@ func (b *binder) addScales(view *relation) (added []algebra.ID) {
 	origins := algebra.Scales(append(b.ids.Shared(), view.node)...)
 	var scales *scalar.Expr
 	for i, c := range view.columns {
-		if c.Text != nil && origins.AreDeclared(c.Text) && b.Corrects(sqlexpr.NumericScale) {
+		if c.Text != nil && origins.AreDeclared(c.Text) {
 			scales = sqlfunc.AppendScale(scales, i, c.Value)
 			view.scaled = append(view.scaled, i)
 		}

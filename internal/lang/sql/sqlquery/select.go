@@ -309,7 +309,7 @@ func (k *block) distinct(r relation, order []sortKey, written *algebra.Construct
 		r.columns[i].Value = g.key(c.Value, c.name).result
 	}
 	for i, at := range positions {
-		order[i].Value = k.CorrectedLocale().Keyed(r.columns[at].Value)
+		order[i].Value = k.Locale.Keyed(r.columns[at].Value)
 	}
 	r.node = g.groups()
 	return r

@@ -101,7 +101,7 @@ func (s *scope) arraySubquery(link *ast.SubLink) sqlfunc.Value {
 		return sqlfunc.Value{}
 	}
 	call := sqlfunc.AggregateCall{Name: "array_agg", Args: []sqlfunc.Value{element}, Order: sortKeysOf(r.order)}
-	list, err := s.CorrectedLocale().NewAggregate(call)
+	list, err := s.Locale.NewAggregate(call)
 	if err != nil {
 		return s.Errorf(pgerror.CodeOf(err), at, "", "%v", err)
 	}

@@ -53,13 +53,6 @@ func withGuardedKeys(q *Query, own int) *Query {
 		q.WithCopies = sync.OnceValue(func() *Query { return withGuardedKeys(bind(), own) })
 	}
 	q.guardSortKeys(own)
-	uncorrected := q.Uncorrected
-	q.Uncorrected = sync.OnceValue(func() []*Query {
-		for _, old := range uncorrected() {
-			old.guardSortKeys(own)
-		}
-		return uncorrected()
-	})
 	return q
 }
 
@@ -74,7 +67,7 @@ func (q *Query) guardSortKeys(own int) {
 	}
 	partly := *q
 	partly.Root = planner.WithOptionalResults(q.Root, own, sqlfunc.CanFail)
-	q.PartlyGuarded = &partly
+	q.ForSplit = &partly
 	q.Root = planner.WithOptionalResults(q.Root, own, sqlfunc.CanFailOrOutgrow)
 }
 

@@ -117,7 +117,7 @@ func (k *block) checkWindowNames() {
 	for _, n := range k.stmt.WindowClause {
 		def := n.GetWindowDef()
 		if defined[def.Name] {
-			k.tolerate(pgerror.WindowingError, int(def.Location), "remove or rename this definition",
+			k.Errorf(pgerror.WindowingError, int(def.Location), "remove or rename this definition",
 				"window %s is already defined", def.Name)
 		}
 		defined[def.Name] = true

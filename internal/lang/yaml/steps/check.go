@@ -25,11 +25,10 @@ type typeChecker struct {
 	producers map[string][]rel.Operator  // the producers of the rows at the end of each stream that is read
 
 	// The other fields are used only for the pipeline.
-	tables       []*bind.Table
-	peeks        []checkedPeek
-	ends         []*streamEnd
-	corrected    []correctedState
-	keepsMembers bool // a keep step retains a member of an object without the object
+	tables     []*bind.Table
+	peeks      []checkedPeek
+	ends       []*streamEnd
+	stateLines []string // see planStateLines
 }
 
 // Bind implements pipeline.Computation.

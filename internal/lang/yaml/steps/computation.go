@@ -10,7 +10,6 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/decl"
 	"github.com/tridentd/tridentd/internal/lang/pipeline"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 // Finish implements pipeline.Computation. It may report problems of peeks.
@@ -53,9 +52,6 @@ const lostColumnRemedy = "if it was renamed, set renamed: {%[1]s: NEW_NAME} unde
 // Describe implements pipeline.Computation.
 func (c *typeChecker) Describe(pl *plan.Plan) pipeline.Description {
 	pl.Streams, pl.SpellMigration = sync.OnceValue(c.readableStreams), spellMigration
-	if c.keepsMembers {
-		pl.Correct(plan.Correction{Name: "kept-members", Since: txstate.SemanticsStableDigests})
-	}
 	for _, q := range pl.Queries {
 		i := slices.IndexFunc(c.m.queries, func(d *queryDecl) bool { return d.stream.name == q.Name })
 		q.Lines = c.m.queries[i].lines(q)

@@ -15,10 +15,8 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/expr"
 	"github.com/tridentd/tridentd/internal/lang/pipeline"
 	"github.com/tridentd/tridentd/internal/lang/setting"
-	"github.com/tridentd/tridentd/internal/op/aggregate"
 	"github.com/tridentd/tridentd/internal/op/stored"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/window"
 )
 
@@ -203,8 +201,6 @@ func (s *aggregateStep) check(c *typeChecker, p *path) {
 		c.takeAsEvents(s.stepDecl, p)
 	case p.window != nil:
 		c.takeRetractions(s.stepDecl, p)
-	case slices.Contains(c.Kept.NonRetracting, a.State.Name):
-		p.NewValues()
 	}
 	if a.State != nil {
 		a.State.TTL = c.checkTTL(s.ttl, s.stepDecl, p)
@@ -302,18 +298,11 @@ func (st *stepDecl) checkValues(c *typeChecker, p *path, values []rel.Value, fir
 	return values, all
 }
 
-// checkRetraction prepares the functions that must keep all values, because the rows of an input can be retracted.
+// checkRetraction notes whether a function must keep all values, because the rows of an input can be retracted.
 func (s *aggregateStep) checkRetraction(c *typeChecker) {
 	a := s.operator
-	for _, v := range a.Values {
-		call := v.Call()
-		if !call.Folds {
-			continue
-		}
-		a.KeepsReplaced = c.isOutdated(retractingFunctions, a.State.Name, func(store plan.Stored) bool {
-			groups, _ := store.Schema(plan.RoleGroups.Of(a.State.Name))
-			return slices.ContainsFunc(groups.Values, func(c state.Column) bool { return c.Name == aggregate.AccumulatorColumn(call).Name })
-		})
+	if slices.ContainsFunc(a.Values, func(v rel.Value) bool { return v.Call().Folds }) {
+		c.stateLines = append(c.stateLines, retractingFunctions+a.State.Name+"\n")
 	}
 }
 
@@ -353,7 +342,7 @@ func (s *aggregateStep) checkResults(c *typeChecker) {
 	if a.State != nil && c.Builder.Retracted(a) {
 		counts := a.Windows.Keyed() && a.Windows.Shape.Kind() == window.OfCount
 		byArrival := func(v rel.Value) bool { return v.Call().Folds && v.Call().Order == aggfunc.Arrival }
-		if counts || !a.KeepsReplaced && slices.ContainsFunc(a.Values, byArrival) {
+		if counts || slices.ContainsFunc(a.Values, byArrival) {
 			c.orderInputs(a)
 		}
 		if counts && a.Emit == plan.EmitCloses { // a full window can still change

@@ -46,7 +46,8 @@ type newValuesStep struct{ step *stepDecl }
 
 func (newValuesStep) text() string { return "to_events new_values" }
 
-// definition is empty, so that a store of the initial semantics keeps its states when the step is added.
+// definition is empty, so that a store of the first release, which took updates as new values, keeps its states when
+// the step is added.
 func (newValuesStep) definition() string { return "" }
 
 func (s newValuesStep) check(c *typeChecker, p *path) {

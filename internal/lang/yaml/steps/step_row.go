@@ -89,7 +89,7 @@ func keepKind() stepKind {
 type keepStep struct{ fieldList }
 
 func (s keepStep) check(c *typeChecker, p *path) {
-	c.keepsMembers = p.Keep(c.listedFields(s.n, p.Env)) || c.keepsMembers
+	p.Keep(c.listedFields(s.n, p.Env))
 }
 
 func dropKind() stepKind {

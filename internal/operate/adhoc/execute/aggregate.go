@@ -7,7 +7,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/keytable"
 	"github.com/tridentd/tridentd/internal/base/spill"
@@ -363,7 +363,7 @@ func (g *group) addCells(cells []byte) (err error) {
 	if len(cells) == 0 {
 		return nil
 	}
-	if g.merged, err = agg.Merge(g.merged[:0], g.cells, cells); err != nil {
+	if g.merged, err = aggcell.Merge(g.merged[:0], g.cells, cells); err != nil {
 		return Invalid(err, "")
 	}
 	g.cells, g.merged = g.merged, g.cells
@@ -400,7 +400,7 @@ func (a *aggregate) finish(emit consumer) (err error) {
 		}
 		out.data = value.AppendBinary(out.data, v)
 	}
-	if g.results, err = agg.Results(g.results[:0], g.cells); err != nil {
+	if g.results, err = aggcell.Results(g.results[:0], g.cells); err != nil {
 		return Invalid(err, "")
 	}
 	results := g.results

@@ -13,7 +13,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/sqltype"
-	"github.com/tridentd/tridentd/internal/base/stageport"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
@@ -141,13 +140,13 @@ func (s *scan) readSlots(shard int, spans []query.Span) error {
 	r := s.run
 	if s.index == nil {
 		read := query.SlotReadOf(s.table.Schema.Name, spans)
-		read.Access = stageport.Points
+		read.Access = pebblestate.Points
 		return s.readRows(len(spans), query.ReadSlots(r.ctx, r.snap, read), s.add)
 	}
 	read := query.SlotReadOf(s.index.State, spans)
 	read.Shard = shard
 	if s.reversed {
-		read.Access = stageport.Backward
+		read.Access = pebblestate.Backward
 	}
 	return s.readRows(len(spans), query.ReadSlots(r.ctx, r.snap, read), s.addIndexed)
 }

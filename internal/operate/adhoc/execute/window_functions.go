@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/value"
 )
@@ -22,7 +22,7 @@ func (o *over) newFunction(k int) frameFunction {
 	case aggfunc.Count, aggfunc.CountIf:
 		return &counter{conditional: c.Func == aggfunc.CountIf}
 	case aggfunc.Sum, aggfunc.Avg, aggfunc.Variance, aggfunc.StdDev:
-		return &totals{agg.NewTotals(c.Name, c.Type)}
+		return &totals{aggcell.NewTotals(c.Name, c.Type)}
 	case aggfunc.Min, aggfunc.MinBy:
 		return &extreme{sign: -1, by: c.Args - 1, slides: o.slides()}
 	case aggfunc.Max, aggfunc.MaxBy:
@@ -62,12 +62,12 @@ func (c *counter) change(args [2]value.Value, remove bool) error {
 
 func (c *counter) result() (value.Value, error) { return value.IntOf(c.n), nil }
 
-type totals struct{ agg.Totals }
+type totals struct{ aggcell.Totals }
 
 func (t *totals) change(args [2]value.Value, remove bool) error { return t.Add(args[0], remove) }
 
 func (t *totals) result() (value.Value, error) {
-	results, err := agg.Results(nil, t.AppendCell(nil))
+	results, err := aggcell.Results(nil, t.AppendCell(nil))
 	if err != nil {
 		return value.Value{}, err
 	}

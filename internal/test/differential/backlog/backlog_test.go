@@ -9,10 +9,8 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/spec"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 var (
@@ -63,9 +61,9 @@ func TestBacklogGivesTheResultsOfLiveInput(t *testing.T) {
 		drawn.add(c.drawn)
 		passed := t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			j := judge{tally: &total}
-			j.run(t, c, txstate.CurrentSemantics)
+			j.run(t, c)
 			if c.portable {
-				j.run(t, generate(seed, inYAML), txstate.CurrentSemantics)
+				j.run(t, generate(seed, inYAML))
 			}
 			if faults := slices.Concat(j.rejected, j.differences); len(faults) > 0 {
 				t.Error(faults[0])
@@ -85,57 +83,6 @@ func requireAllDrawn(t *testing.T, drawn options) {
 	}
 }
 
-// Older semantics versions still have the faults that later ones have corrected. Each is looked for in the default cases
-// that have its options, and none of those that could fail for another reason.
-func TestCasesCatchTheFaultsOfOlderSemantics(t *testing.T) {
-	const asOf, deadlines = "as-of lookup", "updater in time order"
-	const tombstones, racing, ttl = "tombstones", "racing dedup", "dedup with a ttl"
-	for name, fault := range map[string]struct {
-		semantics     txstate.Semantics
-		language      language
-		with, without []string
-		rejects       bool
-		// needsBacklog requires that live input is right. That rules out the faults that do not depend on batches.
-		needsBacklog bool
-	}{
-		"no order across branches": {
-			semantics: txstate.Semantics7, language: inGo, without: []string{deadlines, asOf, tombstones, racing, ttl},
-		},
-		"a history is trimmed without regard to its readers": {
-			semantics: txstate.Semantics7, language: inGo, with: []string{asOf}, without: []string{deadlines}, rejects: true,
-		},
-		"tombstones follow the other records of a batch": {
-			semantics: txstate.Semantics8, language: inYAML, with: []string{tombstones}, without: []string{racing, ttl},
-			needsBacklog: true,
-		},
-		"a dedup drops earlier rows beyond its TTL": {
-			semantics: txstate.Semantics8, language: inGo,
-			with: []string{racing}, without: []string{deadlines, asOf, "window", "join", "over rows", "over a range"},
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			for _, seed := range slices.Concat(fixedSeeds, consecutive(0, defaultCases)) {
-				c := generate(seed, fault.language)
-				has := func(option string) bool { return c.drawn[option] }
-				lacks := func(option string) bool { return !c.drawn[option] }
-				canRun := c.portable || fault.language == inGo
-				if !canRun || slices.ContainsFunc(fault.with, lacks) || slices.ContainsFunc(fault.without, has) {
-					continue
-				}
-				j := judge{tally: new(tally)}
-				j.run(t, c, fault.semantics)
-				if fault.needsBacklog && j.liveDiffers {
-					continue
-				}
-				if fault.rejects && len(j.rejected) > 0 || !fault.rejects && len(j.differences) > 0 {
-					return
-				}
-			}
-			t.Error("no case catches it")
-		})
-	}
-}
-
 // tally counts the keys that were compared with the model or with the live run, and the differences that were excused.
 type tally struct{ withModel, withLive, excused int }
 
@@ -143,10 +90,9 @@ type tally struct{ withModel, withLive, excused int }
 type judge struct {
 	tally                 *tally
 	differences, rejected []string
-	liveDiffers           bool // there were differences by the end of the live run
 }
 
-func (c *chain) plan() (*released.Plan, error) {
+func (c *chain) plan() (*plan.Plan, error) {
 	if c.language == inGo {
 		return c.golang.Plan()
 	}
@@ -157,15 +103,15 @@ func (c *chain) plan() (*released.Plan, error) {
 	return parsed.Plan()
 }
 
-func (j *judge) run(t *testing.T, c *chain, semantics txstate.Semantics) {
-	pl, err := released.Unwrap(c.plan())
+func (j *judge) run(t *testing.T, c *chain) {
+	pl, err := c.plan()
 	if err != nil {
 		t.Fatal(err)
 	}
 	var live outcome
 	for i, s := range schedules(c.r, c.input) {
 		where := string(c.language) + ", " + s.name
-		got := c.run(t, pl, s.steps(c.input), semantics)
+		got := c.run(t, pl, s.steps(c.input))
 		for _, cause := range got.rejected {
 			j.rejected = append(j.rejected, where+": a row is rejected by "+cause)
 		}
@@ -186,9 +132,6 @@ func (j *judge) run(t *testing.T, c *chain, semantics txstate.Semantics) {
 				j.tally.withLive += len(live.results[k.name])
 				j.compare(where+", against the live run", pl, k, got.results[k.name], live.results[k.name])
 			}
-		}
-		if i == 0 {
-			j.liveDiffers = len(j.differences) > 0
 		}
 	}
 }

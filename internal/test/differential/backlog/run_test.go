@@ -30,13 +30,10 @@ type outcome struct {
 // runBatches runs the batches. The machine crashes after a random one, while later ones are in flight. Some runs are then
 // repeated on the slots of a cluster, which must write the same bytes. It passes the results to inspect.
 func runBatches(
-	t *testing.T, r *rand.Rand, pl *plan.Plan, steps []scripted.Step, semantics txstate.Semantics,
+	t *testing.T, r *rand.Rand, pl *plan.Plan, steps []scripted.Step,
 	inspect func(*pebblestate.Snapshot, scripted.Outputs),
 ) {
 	in := must(scripted.NewScript(pl, "backlog", nil, steps)).Input()
-	for i := range in.Batches {
-		in.Batches[i].Semantics = semantics
-	}
 	outputs := scripted.Outputs{}
 	settings := scripted.Circumstances{
 		Procs: 1 + r.IntN(3), Pending: 1 + r.IntN(3), Wire: r.IntN(2) == 0,
@@ -88,11 +85,11 @@ func rowsOf(t *testing.T, snap *pebblestate.Snapshot, name string) (rows [][]val
 	return rows
 }
 
-func (c *chain) run(t *testing.T, pl *plan.Plan, steps []scripted.Step, semantics txstate.Semantics) (o outcome) {
+func (c *chain) run(t *testing.T, pl *plan.Plan, steps []scripted.Step) (o outcome) {
 	if c.fixedTable != nil {
 		steps = slices.Insert(steps, 0, loadFixed())
 	}
-	runBatches(t, c.r, pl, steps, semantics, func(snap *pebblestate.Snapshot, outputs scripted.Outputs) {
+	runBatches(t, c.r, pl, steps, func(snap *pebblestate.Snapshot, outputs scripted.Outputs) {
 		o = c.outcome(t, snap, outputs)
 	})
 	return o

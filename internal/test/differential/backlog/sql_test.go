@@ -15,12 +15,10 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/scripted"
-	"github.com/tridentd/tridentd/internal/plan/released"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/spec"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 func TestBoundedSQLGivesTheRowsOfPostgreSQL(t *testing.T) {
@@ -74,11 +72,11 @@ func (c *sqlChain) check(t *testing.T, want []record) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	pl := must(released.Unwrap(parsed.Plan()))
+	pl := must(parsed.Plan())
 	for _, s := range schedules(c.r, c.input) {
 		steps := slices.Insert(s.steps(c.input), 0, loadFixed())
 		steps = append(steps, scripted.Step{Idle: steps[len(steps)-1].Idle}) // it ends the short retention of the last windows
-		runBatches(t, c.r, pl, steps, txstate.CurrentSemantics, func(snap *pebblestate.Snapshot, outputs scripted.Outputs) {
+		runBatches(t, c.r, pl, steps, func(snap *pebblestate.Snapshot, outputs scripted.Outputs) {
 			if causes := rejected(t, snap); causes != nil {
 				t.Fatalf("%s: rows are rejected by %q", s.name, causes)
 			}

@@ -46,20 +46,49 @@ func TestTheDaysOfATableAreCorrected(t *testing.T) {
 	j.PredateSinkCorrections()
 	db.exec("TRUNCATE daily, tridentd_keys; INSERT INTO daily VALUES ('2026-03-01', 7), ('2026-03-02', 4)")
 	j.Sells("2", "4,north,tea,1,2026-03-09T23:30:00Z")
-	j.Tells(j.Run(0), e2e.OldWay, "sink-zone", ".sql --rebuild daily --data", ".sql --accept --rebuild log --data")
-	db.expect(days, "(2026-03-01,7)", "(2026-03-02,4)", "(2026-03-09,1)")
+	j.Tells(j.Run(4), "AT TIME ZONE 'UTC'", "--rebuild daily --rebuild log")
+	db.expect(days, "(2026-03-01,7)", "(2026-03-02,4)")
 
-	j.Succeeds("migrate", "--rebuild", "daily")
-	j.Succeeds("migrate", "--accept", "--rebuild", "log")
+	j.Succeeds("migrate", "--rebuild", "daily", "--rebuild", "log")
 	j.Sells("3", "5,north,tea,1,2026-03-09T23:30:00Z")
-	j.Lacks(j.Run(0), e2e.OldWay)
+	j.Run(0)
 	db.expect(days, "(2026-03-02,7)", "(2026-03-03,4)", "(2026-03-10,2)")
-	db.expect("SELECT day::text FROM log ORDER BY 1", "2026-03-09", "2026-03-10")
+	db.expect("SELECT day::text FROM log ORDER BY 1", "2026-03-10", "2026-03-10")
 
 	j.Replace("Europe/Berlin", "America/New_York")
 	j.Succeeds("migrate", "--accept", "--rebuild", "all")
 	j.Run(0)
 	db.expect(days, "(2026-03-02,7)", "(2026-03-03,4)", "(2026-03-09,2)")
+}
+
+func TestAnOlderSinkKeepsItsDaysIfItsQueryConvertsThem(t *testing.T) {
+	t.Parallel()
+	const day = "date_trunc('day', at)"
+	db := newRefusingDB(t, "CREATE TABLE daily (day date PRIMARY KEY, units bigint)")
+	j := e2e.SalesJob(t, db.setting(), sinkInto("daily", "daily", "SELECT "+day+" AS day, sum(units) AS units FROM sales GROUP BY 1"))
+	j.Replace("CREATE TABLE sales", "SET timezone = 'Europe/Berlin'; CREATE TABLE sales")
+	j.Run(0)
+	j.PredateSinkCorrections()
+	db.exec("TRUNCATE daily, tridentd_keys; INSERT INTO daily VALUES ('2026-03-01', 7), ('2026-03-02', 4)")
+	j.Run(4)
+
+	j.Replace(day, "("+day+" AT TIME ZONE 'UTC')::date")
+	j.Succeeds("migrate", "--accept", "--rebuild", "daily")
+	j.Sells("2", "4,north,tea,1,2026-03-09T23:30:00Z")
+	j.Run(0)
+	db.expect("SELECT daily::text FROM daily ORDER BY 1", "(2026-03-01,7)", "(2026-03-02,4)", "(2026-03-09,1)")
+}
+
+func TestAnOlderSinkWhoseTableHasItsTypesStartsAsBefore(t *testing.T) {
+	t.Parallel()
+	db := newRefusingDB(t, "CREATE TABLE daily (day date PRIMARY KEY, last timestamptz)")
+	j := e2e.SalesJob(t, db.setting(), sinkInto("daily", "daily", "SELECT at::date AS day, max(at) AS last FROM sales GROUP BY 1"))
+	j.Replace("CREATE TABLE sales", "SET timezone = 'Europe/Berlin'; CREATE TABLE sales")
+	j.Run(0)
+	j.PredateSinkCorrections()
+	j.Sells("2", "4,north,tea,1,2026-03-09T23:30:00Z")
+	j.Lacks(j.Run(0), "upgrade")
+	db.expect("SELECT day::text FROM daily ORDER BY 1", "2026-03-02", "2026-03-03", "2026-03-10")
 }
 
 func TestSlotsFollowAChangeOfTheZone(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/internal/test/e2e"
-	"github.com/tridentd/tridentd/server"
 )
 
 const (

@@ -36,7 +36,7 @@ func TestImportOfUnconnectedTridentStreams(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	fixture := filepath.Join(root, "migrate", "storm", "testdata", "two-streams")
+	fixture := filepath.Join(root, "internal", "client", "storm", "testdata", "two-streams")
 	znodes, err := os.ReadFile(filepath.Join(fixture, "znodes.txt"))
 	if err != nil {
 		t.Fatal(err)

@@ -23,9 +23,9 @@ import (
 
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/client/zkconn"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/internal/test/e2e"
 	"github.com/tridentd/tridentd/internal/test/testenv"
-	"github.com/tridentd/tridentd/server"
 	"github.com/tridentd/tridentd/txstate/kafkagroup"
 	"github.com/tridentd/tridentd/txstate/zkstore"
 )

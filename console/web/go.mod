@@ -1,4 +1,0 @@
-// This directory has no Go code. The file keeps go commands out of node_modules.
-module github.com/tridentd/tridentd/console/web
-
-go 1.26.0

@@ -1,0 +1,188 @@
+package changeplan
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/change/fillplan"
+	"github.com/tridentd/tridentd/internal/change/plandiff"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// A fill writes to no sink and changes no state that is kept. So whatever waits before such a recipient must still wait
+// after the change, and nothing else. That holds if each of its operators keeps its rows, or is replaced by one that is
+// filled from complete input and releases its results at the same times.
+
+// assessWaiting finds the results that the remaining sinks and the kept states would miss or get twice.
+func (a *assessor) assessWaiting() {
+	if len(a.Was.Holders)+len(a.Is.Holders) == 0 {
+		return
+	}
+	r := a.Resolution
+	existing := sinksOf(a.Was)
+	for _, name := range sinksOf(a.Is) {
+		isCorrected := r.Resent(name) && !r.FollowsRejoined(a.Is.SinkOperators[name])
+		if slices.Contains(existing, name) && !isCorrected {
+			feeds := func(h plan.Holder) bool { return slices.Contains(h.Sinks, name) }
+			a.compareHolders(Subject{plandiff.Sink, name}, feeds, feeds)
+		}
+	}
+	for _, s := range a.Is.States {
+		name := s.Schema.Name
+		keepsResults := r.Keeps(name) || r.FollowsRejoined(s.Joins)
+		if !a.Is.Roles.Is(name, plan.RoleNamed) || !keepsResults {
+			continue
+		}
+		old := r.OldName(name)
+		if a.Was.State(old) == nil { // nothing has fed it since it was removed
+			continue
+		}
+		fed := func(h plan.Holder) bool { return slices.Contains(h.States, old) }
+		feeds := func(h plan.Holder) bool { return slices.Contains(h.States, name) }
+		a.compareHolders(a.subjectOf(name), fed, feeds)
+	}
+}
+
+// compareHolders compares the operators that have fed a recipient with those that feed it after the change.
+func (a *assessor) compareHolders(recipient Subject, fed, feeds func(plan.Holder) bool) {
+	r := a.Resolution
+	before := slices.DeleteFunc(slices.Clone(a.Was.Holders), func(h plan.Holder) bool { return !fed(h) })
+	take := func(matches func(plan.Holder) bool) (found bool) {
+		at := slices.IndexFunc(before, matches)
+		if at >= 0 {
+			before = slices.Delete(before, at, at+1)
+		}
+		return at >= 0
+	}
+	var others []plan.Holder
+	for _, h := range a.Is.Holders {
+		isItself := func(old plan.Holder) bool { return r.Keeps(h.State) && r.OldName(h.State) == old.State }
+		if feeds(h) && !take(isItself) {
+			others = append(others, h)
+		}
+	}
+	for _, h := range others {
+		if !a.hasEarlierInput(h.State) {
+			continue
+		}
+		switch {
+		case !take(func(old plan.Holder) bool { return a.canReplace(h, old) }):
+			a.loseRepeated(recipient, h)
+		case a.lacksInput(h.State) && !a.Facts.KeepsWindows(h.State):
+			text := fmt.Sprintf("may miss the results of %ss whose input is gone, in %s", h.Item, a.describe(a.Is, h))
+			a.loseResults(Loss{Subject: recipient, What: Missed, Text: text}, h.State)
+		}
+	}
+	for _, old := range before {
+		a.loseMissed(recipient, old)
+	}
+	for _, h := range others {
+		if h.IsJoin && (!a.hasEarlierInput(h.State) || a.lacksInput(h.State)) {
+			a.loseMatches(recipient, h)
+		}
+	}
+}
+
+// hasEarlierInput reports whether an operator has rows from the input before the change.
+func (a *assessor) hasEarlierInput(name string) bool {
+	way := a.Fills.Way(name)
+	if way == fillplan.NotFilled {
+		return a.Resolution.Keeps(name)
+	}
+	return way != fillplan.Empty
+}
+
+// canReplace reports whether an operator holds back the same results as a stored one, apart from edits upstream.
+func (a *assessor) canReplace(h, old plan.Holder) bool {
+	was := a.Was.State(old.State)
+	if was == nil || h.Item != old.Item || h.Timing != old.Timing || h.Timing != "" && !a.hasSameClocks(h, old) {
+		return false
+	}
+	isSame := a.Resolution.OldName(h.State) == old.State && !a.isEdited(h.State) && !a.lacksInput(h.State)
+	if (h.IsSensitive || old.IsSensitive) && (!isSame || a.Facts.HasOtherTimers(h.State)) {
+		return false
+	}
+	sources := a.Is.SourcesOf(a.Is.State(h.State).Paths)
+	return !slices.ContainsFunc(a.streamsOf(was), func(source string) bool { return !slices.Contains(sources, a.newSource(source)) })
+}
+
+// hasSameClocks reports whether an operator follows the same watermarks as a stored one.
+func (a *assessor) hasSameClocks(h, old plan.Holder) bool {
+	var clocks []string
+	for _, source := range old.Clocks {
+		clocks = append(clocks, a.newSource(source))
+	}
+	slices.Sort(clocks)
+	return slices.Equal(clocks, h.Clocks)
+}
+
+// isEdited reports whether a state or a step before it has changed in a way that needs a decision.
+func (a *assessor) isEdited(owner string) bool {
+	isPart := func(name string) bool { return a.Resolution.Roles.Owner(name) == owner }
+	return slices.ContainsFunc(a.Resolution.Differences, func(d plandiff.Difference) bool {
+		return d.Need != plandiff.Nothing && slices.ContainsFunc(d.States, isPart)
+	})
+}
+
+// newSource returns the name that a stored source has after the change.
+func (a *assessor) newSource(name string) string { return cmp.Or(a.Decisions.Sources[name], name) }
+
+// loseRepeated adds the loss for an operator that holds back rows whose results a recipient may have had.
+func (a *assessor) loseRepeated(recipient Subject, h plan.Holder) {
+	if h.Timing != "" {
+		text := fmt.Sprintf("may get results twice, because earlier input waits again in %s", a.describe(a.Is, h))
+		a.loseResults(Loss{Subject: recipient, What: Repeated, Text: text}, h.State)
+	}
+}
+
+// loseMissed adds the loss for a stored operator whose results no longer reach a recipient.
+func (a *assessor) loseMissed(recipient Subject, old plan.Holder) {
+	count, waits := a.Facts.Waiting(old)
+	if !waits {
+		return
+	}
+	items := "any " + old.Item + "s"
+	if count > 0 {
+		items = phrase.Count(count, old.Item, old.Item+"s")
+	}
+	text := fmt.Sprintf("may miss the results of %s in %s", items, a.describe(a.Was, old))
+	loss := Loss{Subject: recipient, What: Missed, Count: count, Text: text}
+	name := a.Resolution.NewName(old.State)
+	if !a.InSQL && a.Is.State(name) == nil {
+		loss.Needs = Decision{Drop, old.State}
+		loss.IsDecided = slices.Contains(a.Resolution.Dropped(), old.State)
+	}
+	a.loseResults(loss, name)
+}
+
+// loseResults completes and adds a loss of results. holder names the operator in which they wait.
+func (a *assessor) loseResults(l Loss, holder string) {
+	d := &a.Decisions
+	if l.Needs == (Decision{}) {
+		l.Needs = Decision{AcceptLoss, l.Name}
+	}
+	isFilled := slices.Contains(a.Resolution.Filled, holder)
+	givesUpInput := d.FromInput && (d.RebuildAll || isFilled || a.names(slices.Concat(d.Rebuild, d.Backfill), l.Subject))
+	startsEmpty := slices.Contains(a.Fills.Emptied, holder) || a.names(d.StartEmpty, l.Subject)
+	l.IsDecided = l.IsDecided || givesUpInput || startsEmpty || a.FollowsDatabase || a.names(a.AcceptLoss, l.Subject)
+	a.lose(l)
+}
+
+// describe names an operator as users know it. They have not named an operator in SQL, and may not have named a join.
+func (a *assessor) describe(d *plan.Definition, h plan.Holder) string {
+	var inputs string
+	if s := d.State(h.State); s != nil {
+		inputs = phrase.And(d.SourcesOf(s.Paths))
+	}
+	switch {
+	case a.InSQL && d == a.Was:
+		return "its previous query of " + inputs
+	case a.InSQL:
+		return "its query of " + inputs
+	case d.Roles.Is(h.State, plan.RoleJoin):
+		return "the join of " + inputs
+	}
+	return plandiff.State + " " + h.State
+}

@@ -1,0 +1,62 @@
+package definition
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/relname"
+	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/internal/change/changeplan"
+	"github.com/tridentd/tridentd/internal/change/plandiff"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// command returns the advice to settle a change by completing the given decisions, and the migration that it names. It
+// is for warnings. A refusal lists its choices instead: see package decide.
+func (c *Change) command(given plandiff.Decisions) (phrase.Phrase, plan.Migration) {
+	d, fills := c.suggest(given)
+	m := c.MigrationOf(d)
+	advice := remedy.Migrate(changeplan.FlagsOf(&m)...)
+	switch {
+	case d.FromInput:
+		advice = phrase.Of("%s, which counts only the records that the sources still hold", advice)
+	case fills.NeedsInput():
+		advice = phrase.Of("%s, which reads all recorded input again", advice)
+	}
+	return advice, m
+}
+
+// MigrationOf returns the declaration of the decisions, under a name that the store has not applied.
+func (c *Change) MigrationOf(d plandiff.Decisions) plan.Migration {
+	m := plan.Migration{Accept: d.Accept, FromInput: d.FromInput, Drop: d.Drop, DropFields: d.DropFields, Convert: d.Convert}
+	m.Rebuild, m.Backfill = plandiff.ShortNames(&c.Is, d.Rebuild), plandiff.ShortNames(&c.Is, d.Backfill)
+	m.StartEmpty = plandiff.ShortNames(&c.Is, d.StartEmpty)
+	startsEmpty := func(name string) bool { return slices.Contains(m.StartEmpty, name) }
+	m.Rebuild = slices.DeleteFunc(slices.Clone(m.Rebuild), startsEmpty)
+	m.Backfill = slices.DeleteFunc(slices.Clone(m.Backfill), startsEmpty)
+	if i := slices.Index(m.Rebuild, plan.EveryState); i >= 0 && c.Plan.InSQL { // a view has that name
+		m.Rebuild[i] = relname.Public + "." + plan.EveryState
+	}
+	if d.RebuildAll {
+		m.Rebuild = []string{plan.EveryState}
+	}
+	for _, old := range slices.Sorted(maps.Keys(d.Sources)) {
+		m.Rename = append(m.Rename, plan.Rename{Kind: plandiff.Source, Old: old, New: d.Sources[old]})
+	}
+	for _, old := range slices.Sorted(maps.Keys(d.Rename)) {
+		r := plan.Rename{Old: old, New: d.Rename[old]}
+		if slices.ContainsFunc(c.Was.Sources, func(s plan.Part) bool { return s.Name == old }) {
+			r.Kind = plandiff.State
+		}
+		m.Rename = append(m.Rename, r)
+	}
+	if declared := c.Plan.Migration; declared != nil {
+		m.Name = declared.Name
+	}
+	for n := 1; m.Name == "" || c.Was.Migrations[m.Name] != ""; n++ {
+		m.Name = fmt.Sprint("change-", n)
+	}
+	return m
+}

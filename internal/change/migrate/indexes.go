@@ -1,0 +1,176 @@
+package migrate
+
+import (
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/change/definition"
+	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/pebblestate"
+	"github.com/tridentd/tridentd/state"
+)
+
+// indexes returns the engine's states whose keys begin with the name of another state. Their rows follow that state.
+func indexes() []state.Schema {
+	return []state.Schema{compute.WindowsSchema(), compute.TimersSchema(), compute.CutoffsSchema()}
+}
+
+// maxIndexWrites bounds the bytes of an index that the last write of a migration changes.
+const maxIndexWrites = 2 << 20
+
+// updateIndex brings an index in line with the states. If few of its rows change, it returns those writes, so that the
+// rows of other states cost nothing. Otherwise it fills the whole index. The slots of a cluster take any number of writes.
+func (f *switchRows) updateIndex(index state.Schema) (writes []state.Write, _ error) {
+	stored, err := f.was.Schemas()
+	if err != nil {
+		return nil, err
+	}
+	errMany, size := errors.New("too many writes"), 0
+	add := func(op state.Op) putRow {
+		return func(key, val []byte) error {
+			writes = append(writes, state.Write{Op: op, Key: key, Value: val})
+			size = size + len(key) + len(val)
+			if size > maxIndexWrites || !definition.Holds(stored)(index.Name) {
+				return errMany
+			}
+			return nil
+		}
+	}
+	var leaving, renamed []rows
+	for _, name := range f.leaving(index.Name) {
+		leaving = append(leaving, f.indexRows(f.was, index.Name, name))
+	}
+	for _, name := range slices.Sorted(maps.Keys(f.Duplicates)) {
+		if !f.fills(name) {
+			old := f.Duplicates[name]
+			renamed = append(renamed, underName(f.indexRows(f.was, index.Name, old), old, name))
+		}
+	}
+	for _, old := range slices.Sorted(maps.Keys(f.Rename)) {
+		if name := f.Rename[old]; !f.fills(name) && !slices.Contains(f.Thinned, name) {
+			renamed = append(renamed, underName(f.indexRows(f.was, index.Name, old), old, name))
+		}
+	}
+	entering := concat(concat(renamed...), f.filledIndexRows(index.Name), f.thinnedIndexRows(index.Name))
+	if index.Name == compute.CutoffsSchema().Name {
+		entering = concat(withoutStates(entering, slices.Sorted(maps.Keys(f.Cutoffs))), cutoffRows(f.Cutoffs))
+	}
+	if index.Name == compute.TimersState {
+		entering = f.withMovedTimers(entering)
+	}
+	if f.slots != nil && f.isInSlots(index.Name) && definition.Holds(stored)(index.Name) {
+		return nil, f.updateInSlots(index.Name, concat(leaving...), entering)
+	}
+	err = eachRow(concat(leaving...), add(state.Delete))
+	if err == nil {
+		err = eachRow(entering, add(state.Set))
+	}
+	if !errors.Is(err, errMany) {
+		return writes, err
+	}
+	f.fill(index, concat(withoutStates(f.scan(f.was, index.Name), f.leaving(index.Name)), entering))
+	return nil, nil
+}
+
+// leaving lists the states whose existing rows are removed from an index: the dropped, renamed, thinned and filled ones,
+// and those whose cutoff or timers are replaced.
+func (f *switchRows) leaving(index string) []string {
+	names := slices.Concat(f.Drop, f.Thinned, slices.Collect(maps.Keys(f.Rename))) // order: sorted below
+	for _, s := range f.Filled {
+		names = append(names, s.Name)
+	}
+	if index == compute.CutoffsSchema().Name {
+		names = append(names, slices.Sorted(maps.Keys(f.Cutoffs))...)
+	}
+	if index == compute.TimersState {
+		names = append(names, f.Timers...)
+	}
+	return slices.Compact(slices.Sorted(slices.Values(names)))
+}
+
+// indexRows yields the rows that an index has for one state.
+func (f *switchRows) indexRows(snap *pebblestate.Snapshot, index, name string) rows {
+	prefix := value.AppendKeyString(nil, name)
+	return snap.Scan(f.ctx, index, prefix, enc.PrefixEnd(prefix))
+}
+
+func underName(source rows, old, name string) rows {
+	lead := len(value.AppendKeyString(nil, old))
+	return mapped(source, func(row pebblestate.Row) (pebblestate.Row, error) {
+		row.Key = append(value.AppendKeyString(nil, name), row.Key[lead:]...)
+		return row, nil
+	})
+}
+
+// filledIndexRows yields the rows that an index has for the filled states.
+func (f *switchRows) filledIndexRows(index string) rows {
+	var parts []rows
+	for _, s := range f.Filled {
+		parts = append(parts, f.indexRows(f.from(s.Name), index, s.Name))
+		if _, resent := f.Resend[s.Name]; resent && index == compute.TimersState {
+			parts = append(parts, timersAtOnce(s.Name, f.filledRows(s.Name)))
+		}
+	}
+	return concat(parts...)
+}
+
+func cutoffRows(cutoffs plan.Cutoffs) rows {
+	return func(yield func(pebblestate.Row, error) bool) {
+		for _, name := range slices.Sorted(maps.Keys(cutoffs)) {
+			key, row := compute.CutoffRow(name, cutoffs[name])
+			if !yield(pebblestate.Row{Key: key, Value: row}, nil) {
+				return
+			}
+		}
+	}
+}
+
+// thinnedIndexRows yields the rows that an index has for the thinned states, without the timers of deleted keys.
+func (f *switchRows) thinnedIndexRows(index string) rows {
+	return func(yield func(pebblestate.Row, error) bool) {
+		for _, name := range f.Thinned {
+			old := f.oldName(name)
+			for row, err := range underName(f.indexRows(f.was, index, old), old, name) {
+				stays := true
+				if err == nil && index == compute.TimersState {
+					stays, err = f.hasKeyOfTimer(name, row.Key)
+				}
+				if (stays || err != nil) && !yield(row, err) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// hasKeyOfTimer reports whether the new rows of a state include the one that a timer belongs to.
+func (f *switchRows) hasKeyOfTimer(name string, timer []byte) (bool, error) {
+	_, key, err := compute.ParseTimerKey(timer)
+	if err != nil {
+		return false, err
+	}
+	_, exists, err := f.from(name).Get(f.ctx, name, key)
+	return exists, err
+}
+
+// withoutStates yields the rows of an index that belong to none of the given states.
+func withoutStates(index rows, states []string) rows {
+	return func(yield func(pebblestate.Row, error) bool) {
+		for row, err := range index {
+			var name value.Value
+			if err == nil {
+				name, _, err = value.ViewKey(row.Key)
+			}
+			if err == nil && slices.Contains(states, name.Str()) {
+				continue
+			}
+			if !yield(row, err) {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,52 @@
+import type { Params } from "../lib/query";
+import { apiURL, download, type Query, send } from "./client";
+import type * as S from "./schema";
+
+const query = <T>(path: string, params?: Params): Query<T> => ({ url: apiURL(path, params) });
+
+const stateURL = (name: string, route: string, params: Params) =>
+  apiURL(`states/${encodeURIComponent(name)}/${route}`, params);
+
+const stateQuery = <T>(name: string, route: string, params: Params): Query<T> => ({
+  url: stateURL(name, route, params),
+  exact: true,
+});
+
+/** Every query of the console. The parameters are described in internal/server/openapi.yaml. */
+export const api = {
+  session: () => query<S.Session>("session"),
+  history: () => query<S.History>("history"),
+  graph: () => query<S.Graph>("graph"),
+  operators: () => query<S.OperatorStats[]>("operators"),
+  offsets: () => query<S.Offsets>("offsets"),
+  waits: () => query<S.Waits>("waits"),
+  doctor: () => query<S.Finding[]>("doctor"),
+  batches: (params: Params) => query<S.Batches>("batches", params),
+  batch: (txid: string | number) => query<S.LedgerEntry>(`batches/${encodeURIComponent(txid)}`),
+  findBatch: (params: Params) => query<S.LedgerEntry>("batches/find", params),
+  records: (txid: number, params: Params) => query<S.Records>(`batches/${txid}/records`, params),
+  states: () => query<S.StateSchema[]>("states"),
+  streams: () => query<S.StateSchema[]>("streams"),
+  sql: (q: string, limit: number): Query<S.Result> => ({
+    url: apiURL("sql/rows", { q, limit, text: true }),
+    exact: true,
+  }),
+  rows: (state: string, params: Params) => stateQuery<S.Page>(state, "rows", params),
+  diff: (state: string, params: Params) => stateQuery<S.Diff>(state, "diff", { ...params, text: true }),
+  explain: (state: string, params: Params) => stateQuery<S.Explanation>(state, "explain", { ...params, text: true }),
+  rejected: (params: Params) => query<S.RejectedRows>("rejected", params),
+  deadLetters: (params: Params) => query<S.DeadLetters>("dead-letters", params),
+  savepoints: () => query<S.Savepoints>("savepoints"),
+  verification: () => query<S.Verification>("verify"),
+};
+
+export const actions = {
+  pause: () => send("POST", apiURL("pause")),
+  resume: () => send("POST", apiURL("resume")),
+  createSavepoint: (name?: string) => send("POST", apiURL("savepoints", { name })),
+  verify: () => send("POST", apiURL("verify")),
+  cancelVerification: () => send("DELETE", apiURL("verify")),
+  endSession: () => send("DELETE", apiURL("session")),
+  downloadSQL: (q: string) => download(apiURL("sql", { q, format: "csv" })),
+  downloadState: (state: string, params: Params) => download(stateURL(state, "download", params)),
+};

@@ -1,0 +1,6 @@
+package upgrade
+
+import "slices"
+
+// steps are applied in this order, after those of package queries.
+var steps = slices.Concat(sourceSteps, initialSteps, stateSteps, sinkSteps)
