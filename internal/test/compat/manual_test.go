@@ -24,7 +24,8 @@ func manuals(t *testing.T, extensions ...string) (files []txtar.File) {
 	for _, r := range releases {
 		for _, file := range txtar.Parse(readFile(t, r.path(manualFile))).Files {
 			if slices.Contains(extensions, path.Ext(file.Name)) {
-				files = append(files, txtar.File{Name: r.commit + "/" + file.Name, Data: file.Data})
+				name := r.commit + "/" + file.Name
+				files = append(files, txtar.File{Name: name, Data: withSettings(t, name, file.Data)})
 			}
 		}
 	}

@@ -36,13 +36,23 @@ type pipeline interface {
 // planRecord returns a plan hash, followed by the text that it covers.
 func planRecord(sum uint64, text string) []byte { return fmt.Appendf(nil, "%016x\n%s\n", sum, text) }
 
-// sources returns the release's pipeline files. An empty entry of sourcesFile stands for that of the release before.
+// sources returns the release's pipeline files, with the settings that keep their meaning.
 func (r *release) sources(t *testing.T) []txtar.File {
+	t.Helper()
+	files := r.recordedSources(t)
+	for i, file := range files {
+		files[i].Data = withSettings(t, r.commit+"/"+path.Base(file.Name), file.Data)
+	}
+	return files
+}
+
+// recordedSources reads sourcesFile, in which an empty entry stands for that of the release before.
+func (r *release) recordedSources(t *testing.T) []txtar.File {
 	t.Helper()
 	files := txtar.Parse(readFile(t, r.path(sourcesFile))).Files
 	var earlier []txtar.File
 	if i := slices.Index(releases, r); i > 0 {
-		earlier = releases[i-1].sources(t)
+		earlier = releases[i-1].recordedSources(t)
 	}
 	for i, file := range files {
 		if len(file.Data) == 0 {

@@ -10,6 +10,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -66,8 +67,19 @@ type workspace struct {
 	broker     *kfake.Cluster // nil unless the fixture needs Kafka
 }
 
-// unpack extracts a fixture, such as "f7d0d45/orders-go", into a temporary directory.
+// unpack is unpackAsRecorded, and adds the settings that keep the meaning of the pipeline's file.
 func unpack(t *testing.T, name string) *workspace {
+	t.Helper()
+	w := unpackAsRecorded(t, name)
+	if extension := path.Ext(w.Pipeline); extension == ".sql" || extension == ".yaml" {
+		file := w.path(w.Pipeline)
+		writeFile(t, file, withSettings(t, path.Dir(name)+"/"+path.Base(w.Pipeline), readFile(t, file)))
+	}
+	return w
+}
+
+// unpackAsRecorded extracts a fixture, such as "f7d0d45/orders-go", into a temporary directory.
+func unpackAsRecorded(t *testing.T, name string) *workspace {
 	t.Helper()
 	w := &workspace{t: t, name: name, root: t.TempDir()}
 	unpacked, err := zstd.NewReader(bytes.NewReader(readFile(t, "testdata", name+".tar.zst")))
