@@ -75,7 +75,7 @@ func TestRecordPlans(t *testing.T) {
 	}
 	pipelines := pipelinesOf(t, releases[len(releases)-1], sources.Files)
 
-	earlier := releases[len(releases)-2].sources(t)
+	earlier := releases[len(releases)-2].recordedSources(t)
 	for i, file := range sources.Files {
 		if bytes.Equal(file.Data, contentOf(earlier, file.Name)) {
 			sources.Files[i].Data = nil
