@@ -346,12 +346,6 @@ func (c *Targets) outputs(ctx context.Context, head compute.Head, res *compute.R
 			continue
 		}
 		before := head.Given[i]
-		if c.holdsOutdatedRows(res, i) {
-			if err := t.mark(ctx, before.Progress(c.epoch)); err != nil {
-				c.failed = t.name
-				return nil, err
-			}
-		}
 		switch p := t.progress; {
 		case bySlots(out) && (p == before.Progress(p.Epoch) || isDivided(p) && p.Txid >= before.Txid):
 			all = append(all, c.marker(t, out))

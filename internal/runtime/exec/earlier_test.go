@@ -393,30 +393,22 @@ func upserting(c *exec.Config) {
 	c.Plan.SinkTraits = map[string]plan.SinkTraits{"first": {Rows: "first.rows"}}
 }
 
-func TestASinkThatUpsertsGetsTheNewRowsOfAnEarlierBatch(t *testing.T) {
+// Writing ANN would leave the row of ann in the destination.
+func TestOtherOutputForASinkThatUpsertsIsRefused(t *testing.T) {
 	u := beforeUpgrade(t).interrupt(asIs)
-	u.expectRefusal(withoutAnn, upserting, batch.CodeSinkDiffers)
-	if err := u.commit(1, inCapitals, upserting); err != nil {
-		t.Fatal(err)
-	}
-	u.expect("[ann ANN]", "[ANN]") // the sink in memory shows all writes
+	u.expectRefusal(inCapitals, upserting, batch.CodeSinkDiffers)
+	u.expect("[ann]", "[]")
 }
 
-// An upgrade holds back the sinks that it corrects.
-func TestAHeldSinkThatHasAnEarlierBatchIsSkipped(t *testing.T) {
+// An upgrade holds back the sinks that it corrects. The correction knows only the keys of the committed batches.
+func TestAHeldSinkThatHasAnEarlierBatchIsRefused(t *testing.T) {
 	u := beforeUpgrade(t).interrupt(asIs)
 	u.withStore(func(ctx context.Context, db *pebblestate.DB, snap txstate.Snapshot) error {
 		snap.Recorded[0].HeldSinks = []string{"first"}
 		return pebblestate.ReplaceRecorded(ctx, db, snap.Recorded[0])
 	})
-	if err := u.commit(1, withoutAnn, upserting); err != nil {
-		t.Fatal(err)
-	}
-	if err := u.commit(2, withoutAnn, thisRelease); err != nil {
-		t.Fatal(err)
-	}
-	u.expect("[ann bob]", "[bob]")
-	u.expectReplay(withoutAnn)
+	u.expectRefusal(withoutAnn, upserting, batch.CodeSinkDiffers)
+	u.expect("[ann]", "[]")
 }
 
 func TestABatchOfThisReleaseMustNotChange(t *testing.T) {
