@@ -12,8 +12,8 @@ import (
 const shopOnKafka = `pipeline: shop
 connections: {kafka: {brokers: BROKERS}}
 sources:
-  orders: {kafka: {topics: [orders]}, decode: json, types: {id: string, user: string, at: timestamp}, time: {field: at}}
-  payments: {kafka: {topics: [payments]}, decode: json, types: {order: string, at: timestamp}, time: {field: at}}
+  orders: {kafka: {topics: [orders]}, decode: json, types: {id: string, user: string, at: timestamp}, time: {field: at, lateness: 0s}}
+  payments: {kafka: {topics: [payments]}, decode: json, types: {order: string, at: timestamp}, time: {field: at, lateness: 0s}}
 streams:
   visits:
     from: orders

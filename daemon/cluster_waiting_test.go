@@ -23,7 +23,7 @@ SET ledger.kafka.lease = '6s';
 SET cluster.slots = 3;
 SET migration.auto = true;
 CREATE TABLE events (id bigint, kind text, at timestamptz)
-  WITH (connector = 'kafka', topics = 't', format = 'json', event_time = 'at');
+  WITH (connector = 'kafka', topics = 't', format = 'json', event_time = 'at', lateness = '0s');
 CREATE TABLE offers (id bigint PRIMARY KEY, at timestamptz, seconds bigint)
   WITH (connector = 'kafka', topics = 'offers', format = 'json');
 CREATE MATERIALIZED VIEW hours AS

@@ -20,7 +20,7 @@ sources:
     file: {paths: [orders.jsonl]}
     decode: json
     types: {customer: string, amount: int, at: timestamp}
-    time: {field: at}
+    time: {field: at, lateness: 0s}
 streams:
   spent:
     from: orders

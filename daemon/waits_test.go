@@ -12,7 +12,7 @@ const waitingOnKafka = `pipeline: words
 connections: {kafka: {brokers: BROKERS}}
 ledger: {kafka: {lease: 60s}}
 sources:
-  in: {kafka: {topics: [t, u]}, decode: json, types: {id: string, at: timestamp}, time: {field: at, idle: 24h}}
+  in: {kafka: {topics: [t, u]}, decode: json, types: {id: string, at: timestamp}, time: {field: at, lateness: 0s, idle: 24h}}
 streams:
   hourly: {from: in, steps: [{window: {tumbling: 1h}}, {aggregate: {n: count()}}]}
   visits: {from: in, steps: [{window: {session: 30m}}, {group_by: id}, {aggregate: {n: count()}}]}

@@ -241,7 +241,7 @@ func sendAsOf[T any](s Stream[T], o *operator, table *stateRows, key encoder[T],
 		return func(rc *rec, v T) {
 			switch {
 			case mark.Passed(rc.time) && rc.canBeLate():
-				rc.reject(plan.RejectLate, o.name, mark.PassedCause(rc.time))
+				rc.rejectLate(o.name, mark, mark.PassedCause(rc.time))
 				return
 			case rc.time < oldest:
 				rc.rejectWith(beforeHistory(o.name, rc.time, oldest))

@@ -242,7 +242,7 @@ func sendTimed[T any](
 		b.begin = append(b.begin, func(rc *rec) { mark = rc.tc.Watermark(e.OwnState().TimeSources) })
 		return func(rc *rec, v T) {
 			if mark.Passed(rc.time) && rc.canBeLate() {
-				rc.reject(plan.RejectLate, step, mark.PassedCause(rc.time))
+				rc.rejectLate(step, mark, mark.PassedCause(rc.time))
 				return
 			}
 			var err error

@@ -88,6 +88,11 @@ func (rc *rec) reject(kind plan.RejectKind, step, cause string) {
 	rc.rejectWith(plan.Rejected{Kind: kind, Step: step, Cause: cause})
 }
 
+// rejectLate rejects the current value, whose event time the watermark has passed.
+func (rc *rec) rejectLate(step string, mark plan.Watermark, cause string) {
+	rc.rejectWith(plan.Rejected{Kind: plan.RejectLate, Step: step, Cause: cause, Delay: mark.Delay(rc.time)})
+}
+
 // rejectWith completes a rejection with the current value and its origin, and records it.
 func (rc *rec) rejectWith(rej plan.Rejected) {
 	if !rc.tc.Silent {

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/tridentd/tridentd/codec"
@@ -30,9 +31,14 @@ func AdvanceWhenIdle() TimeOption { return func(e *timeSettings) { e.Advances = 
 // to the state _rejected. The default is an hour.
 func FutureBound(d time.Duration) TimeOption { return func(e *timeSettings) { e.Future = d } }
 
+// UnsetLateness is the lateness for [Stream.EventTime] if no value may be lost. A late value is then a bad record, and
+// by default stops the pipeline. It means the same as leaving out the setting lateness in SQL or YAML.
+const UnsetLateness time.Duration = math.MinInt64
+
 // EventTime assigns each value of a source an event time, which determines its windows. The watermark is the largest
 // event time seen, minus lateness. A window closes once the watermark has passed its end. Values that arrive later are
-// rejected and go to the state _rejected. EventTime must directly follow [From].
+// rejected and go to the state _rejected, even if lateness is 0. To stop instead, pass [UnsetLateness]. EventTime must
+// directly follow [From].
 //
 // If the source feeds [Capture], only the events with a new row need a time. Those of a snapshot do not advance the
 // watermark if the table has a History or a TTL in event time, or if the source also feeds [AggregateWindows], or a join or
@@ -77,10 +83,10 @@ func declareEventTime(s *flow, lateness time.Duration, opts []TimeOption) bool {
 	case s.root.plan.Time != nil:
 		s.p.errorf("source %s: EventTime is given twice", s.root.plan.ID)
 		return false
-	case lateness < 0:
+	case lateness < 0 && lateness != UnsetLateness:
 		s.p.errorf("source %s: EventTime: negative lateness %s", s.root.plan.ID, lateness)
 	}
-	et := &plan.EventTime{Lateness: lateness}
+	et := &plan.EventTime{Lateness: max(lateness, 0), LatenessUnset: lateness == UnsetLateness}
 	for _, o := range opts {
 		o((*timeSettings)(et))
 	}
@@ -88,7 +94,7 @@ func declareEventTime(s *flow, lateness time.Duration, opts []TimeOption) bool {
 		s.p.errorf("source %s: EventTime: negative bound", s.root.plan.ID)
 	}
 	s.root.plan.Time = et
-	s.p.describe("  event time of %s: lateness %s, idle after %s, at most %s ahead", s.root.plan.ID, lateness, et.Idle, et.Future)
+	s.p.describe("  event time of %s: lateness %s, idle after %s, at most %s ahead", s.root.plan.ID, et.Lateness, et.Idle, et.Future)
 	if et.Advances {
 		s.p.describe("  the watermark of %s advances while it is idle", s.root.plan.ID)
 		s.p.report.dependsOnBatches(&s.root.plan.ID, "its watermark advances with batch time while it is idle (AdvanceWhenIdle)")

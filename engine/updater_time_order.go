@@ -54,7 +54,7 @@ func sendInTimeOrder[K comparable, T any](g Grouped[K, T], o *operator, wire *va
 		return func(rc *rec, v T) {
 			if mark.Passed(rc.time) && rc.canBeLate() {
 				if !g.late.forwarded {
-					rc.reject(plan.RejectLate, o.name, mark.PassedCause(rc.time))
+					rc.rejectLate(o.name, *mark, mark.PassedCause(rc.time))
 				}
 				return
 			}

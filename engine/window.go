@@ -160,7 +160,7 @@ func (c *combine[K, T]) tooLate(rc *rec, v T, start int64) {
 	if c.g.windows.late.n != nil {
 		return // the group's first aggregate forwards it
 	}
-	rc.reject(plan.RejectLate, c.name, c.mark.ClosedCause(start, rc.time))
+	rc.rejectLate(c.name, c.mark, c.mark.ClosedCause(start, rc.time))
 }
 
 // addToOpenWindows adds a value to each open window that contains it. If all of them have closed, the value is late.

@@ -34,6 +34,9 @@ func lowestWatermark(marks []int64, sources []int) Watermark {
 	return Watermark(mark)
 }
 
+// Delay returns how far the watermark is past an event time.
+func (w Watermark) Delay(at int64) time.Duration { return time.Unix(0, int64(w)).Sub(time.Unix(0, at)) }
+
 // Closed reports whether a tumbling or sliding window that ends at end has closed. A row is late if all its windows
 // have.
 func (w Watermark) Closed(end int64) bool { return end <= int64(w) }

@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"time"
+
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/sink/deadletter"
 )
@@ -48,6 +50,8 @@ type Rejected struct {
 	Cause string
 	// Remedy names the setting that would let the row pass, if there is one. It is reported but not stored.
 	Remedy string
+	// Delay is how much more lateness a late row would have needed. It is zero for any other row, and is not stored.
+	Delay time.Duration
 	// From is the source record of a row in a later stage. It is nil if the row results from several.
 	From *Origin
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"slices"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
@@ -107,6 +108,7 @@ func AppendRejected(b []byte, row Rejected) []byte {
 	name, reason := row.PartsOfCause()
 	b = enc.AppendString(enc.AppendString(enc.AppendString(b, row.Step), reason), row.Remedy)
 	b = append(enc.AppendString(b, name), byte(row.policy))
+	b = enc.AppendVarint(b, int64(row.Delay))
 	b = enc.AppendBool(b, row.From != nil)
 	if from := row.From; from != nil {
 		b = enc.AppendString(enc.AppendString(b, from.Partition.Source), from.Partition.Topic)
@@ -124,6 +126,7 @@ func ReadRejected(r *enc.Reader) Rejected {
 	}
 	row = NameRow(r.String(), row)
 	row.policy = OnBad(r.Byte())
+	row.Delay = time.Duration(r.Varint())
 	if r.Bool() {
 		partition := batch.Partition{Source: r.String(), Topic: r.String(), Number: r.Int32()}
 		row.From = &Origin{Partition: partition, Offset: r.Varint()}

@@ -69,6 +69,9 @@ type Env = emitter.Env
 type EventTime struct {
 	// Lateness is how far the watermark stays behind the latest event time.
 	Lateness time.Duration
+	// LatenessUnset says that the pipeline states no lateness, so nobody has agreed to lose a late record. Lateness is
+	// then zero. It changes no committed result, and is not part of the plan text.
+	LatenessUnset bool
 	// Idle is how long a partition without records holds the watermark back. Zero means DefaultIdle.
 	Idle time.Duration
 	// Advances makes the watermark rise with batch time while all partitions are idle.

@@ -126,11 +126,21 @@ var (
 	// Late is the remedy for rows that arrive behind the watermark.
 	Late = phrase.Of("if records can be this far out of order, raise %s; to add the rejected ones to the stored results, then %s",
 		timeOption("lateness", "the lateness of EventTime"), Migrate(cmdline.RebuildAll))
+	// CountLate continues the remedy for a late record that has stopped the pipeline. A watermark never decreases, so a
+	// new setting comes too late for that record.
+	CountLate = phrase.Of("the next run then puts this record into _rejected, and only a rebuild counts it: after that run, %s",
+		Migrate(cmdline.RebuildAll))
 	// BeforeHistory is the remedy for an as-of lookup of a time whose versions the table no longer has.
 	BeforeHistory = phrase.Of("to keep older versions from now on, raise the table's %s", phrase.Option("history").InGo("History"))
 	// Future is the remedy for rows whose event time is too far ahead of the clock.
 	Future = phrase.Of("if such times are right, raise %s", timeOption("future", "engine.FutureBound"))
 )
+
+// SetLateness is the remedy for a record that is late by delay, if its source states no lateness.
+func SetLateness(source, delay string) phrase.Phrase {
+	return phrase.Of("state how far out of order the records of %s can be: set %s to %s or more, or to 0s to accept the loss",
+		phrase.Source(source), timeOption("lateness", "the lateness of EventTime"), delay)
+}
 
 // timeOption names a setting of a source's event time.
 func timeOption(name, inGo string) phrase.Phrase {

@@ -32,9 +32,9 @@ func sourceField() *setting.Field {
 					Doc: "An expression instead of `field`, such as `timestamp(day + \" \" + clock)`.",
 				},
 				{
-					Name: "lateness", Kind: setting.Duration, Default: "0s",
+					Name: "lateness", Kind: setting.Duration, Default: "none",
 					Doc: "How far out of order events may arrive. The watermark stays this far behind the latest " +
-						"event time.",
+						"event time, and late rows are rejected. Without it, a late row is a bad record.",
 				},
 				{
 					Name: "idle", Kind: setting.Duration, Default: "1m",
@@ -135,6 +135,7 @@ func (b *reader) source(name string, n *setting.Node) *Source {
 	}
 	if t := n.Get("time"); t != nil && b.eventTime(s, t) {
 		s.Time = &plan.EventTime{Advances: t.Get("on_idle").Str() == "advance"}
+		s.Time.LatenessUnset = t.Get("lateness") == nil
 		for _, o := range []struct {
 			name string
 			to   *time.Duration

@@ -37,7 +37,7 @@ sources:
     kafka: {brokers: ["b:9092"], topics: [t]}
     decode: debezium
     types: {id: int, at: timestamp_s, body: string}
-    time: {field: at}
+    time: {field: at, lateness: 0s}
 states:
   notes: {latest: {from: events, key: id, fields: [body], %s}}
 streams:
@@ -152,7 +152,7 @@ func TestTableOfChangeEventsKeepsAHistory(t *testing.T) {
     kafka: {brokers: ["b:9092"], topics: [r]}
     decode: json
     types: {id: int, at: timestamp_s, n: int}
-    time: {field: at}
+    time: {field: at, lateness: 0s}
 states:`, 1) + `  seen:
     from: reads
     steps:

@@ -32,7 +32,7 @@ sources:
     kafka: {brokers: ["localhost:9092"], topics: [t]}
     decode: json
     types: {at: timestamp, f: float}
-    time: {field: at}
+    time: {field: at, lateness: 0s}
   b:
     kafka: {brokers: ["localhost:9092"], topics: [u]}
     decode: json

@@ -14,7 +14,7 @@ sources:
     kafka: {brokers: ["127.0.0.1:1"], topics: [people]}
     decode: json
     types: {id: string, age: int, at: timestamp}
-    time: {field: at}
+    time: {field: at, lateness: 0s}
 states:
   person: {latest: {from: people, key: id}}
 streams:

@@ -159,7 +159,7 @@ streams: {out: {from: in, steps: [{filter: 'parse_json("1")'}, {aggregate: {n: c
 func TestALookupInAStateThatIsNamedTwiceIsReported(t *testing.T) {
 	_, err := Parse("p.yaml", []byte(`
 pipeline: p
-sources: {in: {file: {paths: [in.jsonl]}, decode: json, types: {at: timestamp}, time: {field: at}}}
+sources: {in: {file: {paths: [in.jsonl]}, decode: json, types: {at: timestamp}, time: {field: at, lateness: 0s}}}
 states: {rates: {latest: {from: in, key: id, history: 1d}}}
 streams:
   totals:

@@ -71,7 +71,7 @@ func TestChangeEventsCloseTheWindowsOverTheirTable(t *testing.T) {
 	build := parsed(t, `
 pipeline: p
 sources:
-  timed: {file: {paths: [timed]}, decode: debezium, types: {k: string, n: int, at: timestamp}, time: {field: at}}
+  timed: {file: {paths: [timed]}, decode: debezium, types: {k: string, n: int, at: timestamp}, time: {field: at, lateness: 0s}}
 states:
   table: {latest: {from: timed, key: k}}
 streams:

@@ -191,7 +191,7 @@ sources:
   s:
     generate: {kind: users, seed: 1}
     types: {user: string, n: int, at: timestamp}
-    time: {field: at}
+    time: {field: at, lateness: 0s}
     on_bad_record: skip
 streams:
   ones: {from: s, steps: [{filter: n % 2 == 1}]}

@@ -22,7 +22,7 @@ sources:
     kafka: {brokers: ["127.0.0.1:1"], topics: [timed]}
     decode: json
     types: {k: string, n: int, at: timestamp}
-    time: {field: at}
+    time: {field: at, lateness: 0s}
   plain:
     kafka: {brokers: ["127.0.0.1:1"], topics: [plain]}
     decode: json

@@ -60,6 +60,7 @@ type lateChanges struct {
 
 	identity, removed []byte // the current row's identity, and the arguments of its old version
 	inserts, removals int64
+	removedAt         int64 // is not after the time of the old version
 }
 
 // note takes a late change whose Row holds the arguments of the functions. at is not after the row's time.
@@ -72,23 +73,24 @@ func (l *lateChanges) note(c *plan.KeyContext, key []byte, h rowHead, change pla
 	case !change.Retracts():
 		l.inserts += change.Count()
 		if h.Lateness&ReportsInserts != 0 {
-			l.reject(c, key, "added or changed", change.Row, change.Count())
+			l.reject(c, key, "added or changed", change.Row, change.Count(), at)
 		}
 	case h.Lateness&ReportsRemovals != 0 && !l.upstream.Excuses(c, l.step, at):
 		l.removed = append(l.removed[:0], change.Row...)
 		l.removals -= change.Count()
+		l.removedAt = at
 	}
 }
 
 // flush is called after the last change of a key.
 func (l *lateChanges) flush(c *plan.KeyContext, key []byte) {
-	l.reject(c, key, "removed", l.removed, l.removals-l.inserts)
+	l.reject(c, key, "removed", l.removed, l.removals-l.inserts, l.removedAt)
 	l.identity = l.identity[:0]
 	l.inserts = 0
 	l.removals = 0
 }
 
-func (l *lateChanges) reject(c *plan.KeyContext, key []byte, what string, arguments []byte, n int64) {
+func (l *lateChanges) reject(c *plan.KeyContext, key []byte, what string, arguments []byte, n, at int64) {
 	for range n {
 		row := "a row"
 		if len(l.identity) > 0 {
@@ -97,6 +99,7 @@ func (l *lateChanges) reject(c *plan.KeyContext, key []byte, what string, argume
 		c.Reject(plan.Rejected{
 			Kind: plan.RejectLate, Step: l.step, Key: []byte(value.KeyText(key)), Value: opstate.RowJSON(arguments),
 			Cause: fmt.Sprintf("%s was %s after its window had closed: watermark %s", row, what, plan.TimeText(c.Now)),
+			Delay: plan.Watermark(c.Now).Delay(at),
 		})
 	}
 }

@@ -191,6 +191,7 @@ func (d *Delta) Reject(c *plan.KeyContext, step string, gap int64) {
 		From: from, Kind: plan.RejectLate, Step: step, Timestamp: d.Origin.Timestamp, Key: slices.Clone(d.Origin.Key), Value: slices.Clone(d.Origin.Value),
 		Cause: fmt.Sprintf("row of %s at offset %d: the session that it would begin had ended at %s: event time %s, watermark %s",
 			d.Origin.Partition, d.Origin.Offset, plan.TimeText(opstate.Plus(d.Time, gap)), plan.TimeText(d.Time), plan.TimeText(c.Now)),
+		Delay: plan.Watermark(c.Now).Delay(d.Time),
 	})
 }
 

@@ -47,6 +47,11 @@ func (h Horizon) Start(watermark int64) int64 {
 // Passes returns the first watermark under which a row with the given time cannot change.
 func (h Horizon) Passes(at int64) int64 { return Plus(Plus(at, h.Retention), 1) }
 
+// Delay is plan.Rejected.Delay for a late change to a row with the given time.
+func (h Horizon) Delay(at, watermark int64) time.Duration {
+	return plan.Watermark(h.Start(watermark)).Delay(at)
+}
+
 // Cause is the cause of a late change to a row with the given time.
 func (h Horizon) Cause(at, watermark int64) string {
 	return fmt.Sprintf("event time %s is more than the retention of %s before the watermark %s",
@@ -65,7 +70,7 @@ func (h Horizon) Reject(c *plan.KeyContext, key []byte, change plan.Change, at i
 	for range max(change.Count(), -change.Count()) {
 		c.Reject(plan.Rejected{
 			Kind: plan.RejectLate, Step: h.Step, Key: []byte(value.KeyText(key)), Value: RowJSON(change.Row),
-			Cause: "a row was " + what + " too late: " + h.Cause(at, c.Now),
+			Cause: "a row was " + what + " too late: " + h.Cause(at, c.Now), Delay: h.Delay(at, c.Now),
 		})
 	}
 }

@@ -153,7 +153,8 @@ func (s *combineStep) tooLate(row int32, start int64) {
 		if s.closing.from != nil { // the message names the bound that the query has
 			start = s.closing.from.Int[row]
 		}
-		s.t.reject(record, plan.RejectLate, s.to.WindowLabel, s.c.mark.ClosedCause(start, s.times.Int[record]))
+		at := s.times.Int[record]
+		s.t.rejectLate(record, s.to.WindowLabel, s.c.mark.Delay(at), s.c.mark.ClosedCause(start, at))
 	}
 }
 

@@ -113,7 +113,7 @@ func (s *asOfStep) run(sel []int32) []int32 {
 		case err != nil:
 			s.reject(i, "as_of: "+err.Error())
 		case s.mark.Passed(at):
-			s.t.reject(s.f.records[i], plan.RejectLate, s.label, s.mark.PassedCause(at))
+			s.t.rejectLate(s.f.records[i], s.label, s.mark.Delay(at), s.mark.PassedCause(at))
 		case at < s.oldest:
 			s.t.rejected = append(s.t.rejected, rejection{
 				record: s.f.records[i], kind: plan.RejectLate, step: s.label, remedy: remedy.BeforeHistory,

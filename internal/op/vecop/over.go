@@ -75,7 +75,7 @@ func (s *overStep) run(sel []int32) []int32 {
 			if at := s.closing.or(s.times.Int[record], i); !s.mark.Passed(at) {
 				s.kept = append(s.kept, i)
 			} else if !s.late.take(i) {
-				s.t.reject(record, plan.RejectLate, s.label, s.mark.PassedCause(at))
+				s.t.rejectLate(record, s.label, s.mark.Delay(at), s.mark.PassedCause(at))
 			}
 		}
 		s.late.flush()

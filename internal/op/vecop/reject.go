@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/pgerror"
@@ -24,6 +25,7 @@ type rejection struct {
 	code   pgerror.Code  // of an expression in SQL
 	err    error         // returned by a decoder or a user's function; may be nil
 	remedy phrase.Phrase // replaces that of err; may be nil
+	delay  time.Duration // see plan.Rejected.Delay
 	// showsRow reports the fields of a row that comes from no single record as its value.
 	showsRow bool
 	// to lists the operators that an updating row was going to. It is empty for other rows: see blame.
@@ -32,6 +34,11 @@ type rejection struct {
 
 func (t *task) reject(record int32, kind plan.RejectKind, step, cause string) {
 	t.rejected = append(t.rejected, rejection{record: record, kind: kind, step: step, cause: cause})
+}
+
+// rejectLate rejects a row that the watermark has passed by delay.
+func (t *task) rejectLate(record int32, step string, delay time.Duration, cause string) {
+	t.rejected = append(t.rejected, rejection{record: record, kind: plan.RejectLate, step: step, cause: cause, delay: delay})
 }
 
 // rejectUndecodable rejects a record that the decoder failed on.
@@ -162,7 +169,7 @@ func (t *task) flushRejected() error {
 		}
 		t.tc.Rejected = append(t.tc.Rejected, plan.NameRow(name, plan.Rejected{
 			Kind: r.kind, Offset: rec.Offset, Timestamp: rec.Timestamp, Step: r.step, Cause: unnamed, Remedy: remedy,
-			Key: slices.Clone(key), Value: slices.Clone(val), Headers: headers, From: from,
+			Key: slices.Clone(key), Value: slices.Clone(val), Headers: headers, From: from, Delay: r.delay,
 		}))
 	}
 	if len(t.rejected) > 0 {

@@ -145,7 +145,7 @@ func (s *retractingStep) sendToWindows(i int32) {
 				if s.closing.from != nil {
 					last, at = s.closing.from.Int[i], s.t.times.Int[record]
 				}
-				s.t.reject(record, plan.RejectLate, s.out.to.Node.(*rel.Aggregate).WindowLabel, s.mark.ClosedCause(last, at))
+				s.t.rejectLate(record, s.out.to.Node.(*rel.Aggregate).WindowLabel, s.mark.Delay(at), s.mark.ClosedCause(last, at))
 			}
 			return
 		}

@@ -186,7 +186,7 @@ func (s *sendStep) run(sel []int32) []int32 {
 			at = s.times.Int[record]
 			if out.mark.Passed(at) {
 				if !s.dropsLate && !s.late.take(i) {
-					s.t.reject(record, plan.RejectLate, s.label, out.mark.PassedCause(at))
+					s.t.rejectLate(record, s.label, out.mark.Delay(at), out.mark.PassedCause(at))
 				}
 				continue
 			}

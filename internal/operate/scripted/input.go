@@ -142,6 +142,7 @@ func (in *Input) drive(ctx context.Context, x *exec.Executor, c Circumstances) e
 		b.Skipped = e.Skipped
 		b.Uncombined = e.Uncombined
 		b.Deleted = e.Deleted
+		b.Counts.Late = e.Counts.Late
 		for _, r := range e.Ranges {
 			b.Ranges = append(b.Ranges, txstate.RangeEntry{Range: r.Range})
 		}

@@ -161,6 +161,7 @@ func (d *driver) begin(ctx context.Context, e *txstate.Entry, was uint64) error 
 	}
 	f := x.line.flight(b)
 	f.work = d.work
+	f.knownLate = e.Counts.Late
 	f.job.Skipped = e.Skipped
 	f.job.Lookups = compute.LookupsIn(e)
 	f.job.Uncombined = e.Uncombined

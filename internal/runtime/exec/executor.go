@@ -232,6 +232,9 @@ func (x *Executor) process(ctx context.Context, f *flight) error {
 	if err := x.checkFailingSinks(res); err != nil {
 		return err
 	}
+	if err := x.checkLate(f, res); err != nil {
+		return err
+	}
 	if err := x.checkRejected(f, res); err != nil {
 		return err
 	}

@@ -203,6 +203,9 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 	f.trial.Streams = slices.Compact(slices.Sorted(slices.Values(append(running, p.guards.readBy(b)...))))
 	p.holds.step(lifecycle.Planned(f.trial))
 	f.fixed = recorded
+	if j.Record != nil {
+		f.knownLate = j.Record.Counts.Late
+	}
 	f.shrunkTo = p.shrunkTo
 	f.forTargets = p.forTargets
 	p.postponeRekey(j)

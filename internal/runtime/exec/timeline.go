@@ -61,6 +61,8 @@ type flight struct {
 	trial    lifecycle.Batch // fixed by Plan
 	fixed    bool            // the batch had its ranges before it was planned, and must keep them
 
+	knownLate int64 // the number of late rows in its ledger entry, if it has been computed before
+
 	shrunkTo   int64 // overflows.limit when the batch was planned
 	forTargets int64 // deliver.Sizer.Limit when the batch was planned
 }

@@ -115,9 +115,9 @@ CREATE TABLE result WITH (connector = 'file', dir = 'out') AS
 
 const systemTimeText = `
 CREATE TABLE orders (k text, id bigint, at timestamptz)
-  WITH (connector = 'file', paths = 'orders', format = 'json', event_time = 'at', dedup.by = 'id', dedup.ttl = '1h');
+  WITH (connector = 'file', paths = 'orders', format = 'json', event_time = 'at', lateness = '0s', dedup.by = 'id', dedup.ttl = '1h');
 CREATE TABLE rules (k text PRIMARY KEY, id bigint, at timestamptz)
-  WITH (connector = 'file', paths = 'rules', format = 'json', event_time = 'at', history = '1d');
+  WITH (connector = 'file', paths = 'rules', format = 'json', event_time = 'at', lateness = '0s', history = '1d');
 CREATE TABLE result WITH (connector = 'file', dir = 'out') AS
   SELECT o.id, r.id AS rule FROM orders o JOIN rules FOR SYSTEM_TIME AS OF o.at r USING (k);
 `

@@ -138,7 +138,7 @@ func TestWindowsThatStartEverySecond(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			p := newPipeline(t, `
 sources:
-  a: {file: {paths: [a.jsonl]}, decode: json, types: {k: int, v: int, pad: string, at: timestamp_s}, time: {field: at}}
+  a: {file: {paths: [a.jsonl]}, decode: json, types: {k: int, v: int, pad: string, at: timestamp_s}, time: {field: at, lateness: 0s}}
 streams:
   windows: {from: a, steps: [{window: {sliding: 1h, every: 1s}}, {group_by: [k]}, {aggregate: {x: `+x+`}}]}
 sinks:
@@ -249,7 +249,7 @@ streams:
 func TestSessionsThatEndTogether(t *testing.T) {
 	p := newPipeline(t, `
 sources:
-  a: {file: {paths: [a.jsonl]}, decode: json, types: {k: string, v: int, at: timestamp_s}, time: {field: at}}
+  a: {file: {paths: [a.jsonl]}, decode: json, types: {k: string, v: int, at: timestamp_s}, time: {field: at, lateness: 0s}}
 streams:
   sessions: {from: a, steps: [{window: {session: 24h}}, {group_by: [k]}, {aggregate: {x: sum(v)}}]}
 sinks:
@@ -376,7 +376,7 @@ func TestRemedyForBatchTooLargeInAGrowingList(t *testing.T) {
 			p := newPipeline(t, `
 batch: {max_records: 200}
 sources:
-  a: {file: {paths: [a.jsonl]}, decode: json, types: {k: int, pad: string, at: timestamp_s}, time: {field: at}}
+  a: {file: {paths: [a.jsonl]}, decode: json, types: {k: int, pad: string, at: timestamp_s}, time: {field: at, lateness: 0s}}
 streams:
   lists: {from: a, steps: [`+steps+`]}
   total: {from: a, steps: [{aggregate: {n: count()}}]}

@@ -32,7 +32,7 @@ sources:
     file: {paths: [spool/*.jsonl]}
     decode: json
     types: {units: int, at: timestamp}
-    time: {field: at, idle: 100ms}
+    time: {field: at, lateness: 0s, idle: 100ms}
 streams:
   totals: {from: orders, steps: [{aggregate: {n: count(), units: sum(units)}}]}
   hours: {from: orders, steps: [{window: {tumbling: 1h}}, {aggregate: {n: count()}}]}

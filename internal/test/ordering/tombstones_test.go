@@ -16,9 +16,9 @@ import (
 
 const pricesInSQL = `
 CREATE TABLE prices (item text PRIMARY KEY, price int, at timestamptz)
-  WITH (connector = 'kafka', brokers = '127.0.0.1:1', topics = 'prices', format = 'json', event_time = 'at'%s);
+  WITH (connector = 'kafka', brokers = '127.0.0.1:1', topics = 'prices', format = 'json', event_time = 'at', lateness = '0s'%s);
 CREATE TABLE orders (id int, item text, at timestamptz)
-  WITH (connector = 'file', paths = 'unused', format = 'json', event_time = 'at');
+  WITH (connector = 'file', paths = 'unused', format = 'json', event_time = 'at', lateness = '0s');
 `
 
 const pricedInSQL = `
@@ -34,8 +34,8 @@ sources:
     kafka: {brokers: ['127.0.0.1:1'], topics: [prices]}
     decode: json
     types: {price: int, at: timestamp}
-    time: {field: at}
-  orders: {file: {paths: [unused]}, decode: json, types: {id: int, item: string, at: timestamp}, time: {field: at}}
+    time: {field: at, lateness: 0s}
+  orders: {file: {paths: [unused]}, decode: json, types: {id: int, item: string, at: timestamp}, time: {field: at, lateness: 0s}}
 states:
   current: {latest: {from: prices, key: string(_key), fields: [price]%s}}
 `

@@ -9,13 +9,13 @@ import (
 const tablesInSQL = `SET pipeline = 'shop';
 SET connections.kafka.brokers = 'BROKER';
 CREATE TABLE orders (item text, units int, at timestamptz)
-  WITH (connector = 'kafka', topics = 'orders', format = 'json', event_time = 'at');
+  WITH (connector = 'kafka', topics = 'orders', format = 'json', event_time = 'at', lateness = '0s');
 `
 
 const ordersInYAML = `pipeline: shop
 connections: {kafka: {brokers: ["BROKER"]}}
 sources:
-  orders: {kafka: {topics: [orders]}, decode: json, types: {item: string, units: int, at: timestamp}, time: {field: at}}
+  orders: {kafka: {topics: [orders]}, decode: json, types: {item: string, units: int, at: timestamp}, time: {field: at, lateness: 0s}}
 `
 
 const lookupInYAML = ordersInYAML + `  prices: {kafka: {topics: [prices]}, decode: json, types: {item: string, cents: int}}

@@ -80,7 +80,7 @@ sources:
     kafka: {topics: [NAME-events]}
     decode: json
     types: {id: int, user: int, amount: int, order: int, note: string, at: timestamp_ms}
-    time: {field: at, idle: 24h}
+    time: {field: at, lateness: 0s, idle: 24h}
 `, lease) + body
 	if slots > 0 {
 		text += fmt.Sprintf("\ncluster: {slots: %d}\n", slots)

@@ -58,7 +58,7 @@ func TestWorkersSpillAFanOut(t *testing.T) {
 func TestWorkersSpillWindowsThatCloseAtOnce(t *testing.T) {
 	l := newLargeRun(t)
 	l.declare(`CREATE TABLE events (id integer, note text, at timestamptz)
-  WITH (connector = 'kafka', topics = 'NAME-events', format = 'json', event_time = 'at', idle = '24h');`)
+  WITH (connector = 'kafka', topics = 'NAME-events', format = 'json', event_time = 'at', lateness = '0s', idle = '24h');`)
 	l.declareSink("slots", "SELECT id, max(note) AS note FROM events, tumble(at, interval '1 hour') GROUP BY id, window_start")
 	at := func(clock string) func(int) string {
 		return func(id int) string {

@@ -10,7 +10,7 @@ import (
 
 func TestDeletedFilesStayIdleWithoutBeingListed(t *testing.T) {
 	j := e2e.SQLJob(t, `
-CREATE TABLE orders (id int, at timestamptz) WITH (connector = 'file', paths = '*.jsonl', format = 'json', event_time = 'at', idle = '1h');
+CREATE TABLE orders (id int, at timestamptz) WITH (connector = 'file', paths = '*.jsonl', format = 'json', event_time = 'at', lateness = '0s', idle = '1h');
 CREATE MATERIALIZED VIEW hours AS SELECT window_start, count(*) AS n FROM orders, tumble(at, interval '1 hour') GROUP BY window_start;
 `)
 	upload := func(id, hour int) string {

@@ -16,7 +16,7 @@ import (
 var sumsOfOrders = map[string]string{
 	"p.sql": `SET pipeline = 'sums';
 CREATE TABLE orders (at timestamptz, units int)
-  WITH (connector = 'file', paths = 'orders.csv', format = 'csv', event_time = 'at', idle = '1s', on_idle = '%s');
+  WITH (connector = 'file', paths = 'orders.csv', format = 'csv', event_time = 'at', lateness = '0s', idle = '1s', on_idle = '%s');
 CREATE TABLE sums WITH (connector = 'file', dir = 'out') AS
   SELECT window_start, sum(units) AS units FROM orders, tumble(at, interval '5 seconds') GROUP BY window_start;
 `,
@@ -26,7 +26,7 @@ sources:
     file: {paths: [orders.csv]}
     decode: csv
     types: {at: timestamp, units: int}
-    time: {field: at, idle: 1s, on_idle: %s}
+    time: {field: at, lateness: 0s, idle: 1s, on_idle: %s}
 streams:
   sums: {from: orders, steps: [{window: {tumbling: 5s}}, {aggregate: {units: sum(units)}}]}
 sinks:

@@ -322,7 +322,7 @@ func checkResuming(t *testing.T, table *query.Table) {
 
 func TestStreamsThatCannotBeComputedSayWhy(t *testing.T) {
 	t.Parallel()
-	timed := strings.NewReplacer("gone: bool}", "gone: bool, at: timestamp}\n    time: {field: at}", "fields: [g, n]", "fields: [g, n, at]")
+	timed := strings.NewReplacer("gone: bool}", "gone: bool, at: timestamp}\n    time: {field: at, lateness: 0s}", "fields: [g, n]", "fields: [g, n, at]")
 	for _, c := range []struct{ from, step, cause string }{
 		{"t", "{set: {at: now()}}", "depends on more than the row"},
 		{"t", "{lookup: {state: totals, key: g, as: o}}", "what its lookup in totals has found is not stored"},

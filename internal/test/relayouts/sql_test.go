@@ -14,7 +14,7 @@ CREATE TYPE size AS ENUM ('s', 'm', 'l');
 CREATE TABLE orders (
   round int, k int, x int NOT NULL, y int NOT NULL, gap int, hole int, price numeric(8,2), size size, note varchar(60),
   at timestamptz
-) WITH (connector = 'file', paths = 'in-*.jsonl', format = 'json', event_time = 'at');
+) WITH (connector = 'file', paths = 'in-*.jsonl', format = 'json', event_time = 'at', lateness = '0s');
 CREATE MATERIALIZED VIEW totals AS %s;
 CREATE MATERIALIZED VIEW overall AS SELECT count(*) AS n, sum(total) AS total FROM totals;
 CREATE INDEX ON totals (total);
@@ -203,7 +203,7 @@ func TestWiderTypeThatChangesAnExpression(t *testing.T) {
 func TestWiderColumnsOfATable(t *testing.T) {
 	t.Parallel()
 	text := fmt.Sprintf(sqlPipeline, fmt.Sprintf(groupings["groups"], total+", avg(y) AS mean, sum(price) AS paid, max(size) AS z"))
-	text = strings.NewReplacer("round int", "id int PRIMARY KEY", ", event_time = 'at'", "").Replace(text)
+	text = strings.NewReplacer("round int", "id int PRIMARY KEY", ", event_time = 'at', lateness = '0s'", "").Replace(text)
 	j := newJob(t, "shop.sql", text)
 	j.run()
 	j.deleteInput()

@@ -18,7 +18,7 @@ sources:
     file: {paths: [in-*.jsonl]}
     decode: json
     types: {id: int, k: int, x: int, y: int, y1: int, note: string, at: timestamp}
-    time: {field: at}
+    time: {field: at, lateness: 0s}
 states:
   latest: {latest: {from: in, key: id, fields: [k, x, y, note, at]}}
 streams:

@@ -3,7 +3,113 @@ package remedies
 import (
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/codec"
+	"github.com/tridentd/tridentd/emitter/file"
+	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/window"
 )
+
+const salesInSQL = `
+CREATE TABLE sales (k text, at timestamptz) WITH (connector = 'file', paths = 'in*.jsonl', format = 'json', event_time = 'at');
+CREATE MATERIALIZED VIEW hourly AS SELECT window_start, k, count(*) AS n FROM sales, tumble(at, interval '1 hour') GROUP BY 1, 2;
+CREATE MATERIALIZED VIEW totals AS SELECT k, sum(n) AS n FROM hourly GROUP BY k;`
+
+// salesAt returns a record with the key a for each time of day.
+func salesAt(clocks ...string) (lines string) {
+	for _, clock := range clocks {
+		lines += `{"k":"a","at":"2026-03-02T` + clock + `Z"}` + "\n"
+	}
+	return lines
+}
+
+// withLateSales runs the project, and then appends two records. The second is 4 seconds behind the watermark.
+func (p *project) withLateSales() *project {
+	p.t.Helper()
+	p.write("in.jsonl", salesAt("09:30:00", "10:00:01"))
+	p.run().succeeds()
+	p.write("in.jsonl", salesAt("09:30:00", "10:00:01", "09:59:59", "09:59:57"))
+	return p
+}
+
+func TestRemedyForALateRecordCountsIt(t *testing.T) {
+	t.Parallel()
+	p := newProject(t, "p.sql", salesInSQL).withLateSales()
+	stop := p.run().fails(batch.CodeBadRecord).says("line 4").says("option lateness to 4s or more").says("only a rebuild")
+	p.edit("event_time = 'at'", "event_time = 'at', lateness = '4s'")
+	p.continuesWith("a,1")
+	p.hasRejected("2 3")
+	stop.follow("migrate").succeeds()
+	p.write("in.jsonl", salesAt("09:30:00", "10:00:01", "09:59:59", "09:59:57", "10:00:05"))
+	p.continuesWith("a,3")
+}
+
+func TestALateRecordIsRejectedOnceTheFileSaysSo(t *testing.T) {
+	t.Parallel()
+	for from, to := range map[string]string{
+		"event_time = 'at'": "event_time = 'at', lateness = '0s'",
+		"CREATE TABLE":      "SET on_bad_record = 'skip'; CREATE TABLE",
+	} {
+		p := newProject(t, "p.sql", salesInSQL).withLateSales()
+		p.run().fails(batch.CodeBadRecord)
+		p.edit(from, to)
+		p.continuesWith("a,1")
+		p.hasRejected("2 3")
+	}
+}
+
+func TestRecordedLateRecordsReplayWithoutALateness(t *testing.T) {
+	t.Parallel()
+	p := newProject(t, "p.sql", salesInSQL)
+	p.edit("event_time = 'at'", "event_time = 'at', lateness = '0s'")
+	p.withLateSales().continuesWith("a,1")
+	p.edit(", lateness = '0s'", "")
+	p.hasRejected("2 3")
+	p.command("migrate", "--rebuild-all", "--yes").succeeds()
+}
+
+func TestALateRecordStopsEachOperatorInYAML(t *testing.T) {
+	t.Parallel()
+	const count = "{group_by: [k]}, {aggregate: {n: count()}}"
+	for _, steps := range []string{
+		"{window: {tumbling: 1h}}, " + count,
+		"{window: {session: 1s}}, " + count,
+		"{dedup: {by: [at]}}, {window: {tumbling: 1h}}, " + count,
+	} {
+		p := newProject(t, "p.yaml", `pipeline: p
+sources:
+  sales: {file: {paths: [in.jsonl]}, decode: json, types: {k: string, at: timestamp}, time: {field: at}}
+streams:
+  totals: {from: sales, steps: [`+steps+`]}
+`).withLateSales()
+		p.run().fails(batch.CodeBadRecord).says("time.lateness")
+		p.edit("field: at", "field: at, lateness: 0s")
+		p.run().succeeds()
+	}
+}
+
+func TestALateRecordInGoStopsOnlyWithUnsetLateness(t *testing.T) {
+	t.Parallel()
+	type sale struct {
+		K  string
+		At time.Time
+	}
+	p := projectInGo(t)
+	declare := func(lateness time.Duration) {
+		sales := engine.From(p.rewrite(), "sales", file.Paths(p.path("in.jsonl")), codec.JSON[sale]()).
+			EventTime(func(s sale) time.Time { return s.At }, lateness)
+		byKey := engine.GroupByWindow(sales, window.Tumbling(time.Hour), func(s sale) string { return s.K }, "k")
+		engine.Aggregate(byKey, "totals", agg.Count[sale]("n"))
+	}
+	declare(engine.UnsetLateness)
+	p.withLateSales().run().fails(batch.CodeBadRecord).says("the lateness of EventTime to 4s")
+	declare(0)
+	p.run().succeeds()
+	p.hasRejected("2 3")
+}
 
 func TestAGuardedJoinRejectsEachLateRowOnce(t *testing.T) {
 	t.Parallel()

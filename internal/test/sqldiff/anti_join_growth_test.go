@@ -17,7 +17,7 @@ import (
 func workOfBusyKey(t *testing.T, query string, batches int) (examined int64) {
 	t.Helper()
 	const table = `CREATE TABLE %s (id int, k int, big bigint, amount numeric, at timestamptz, due timestamptz)
-		WITH (connector = 'file', paths = '%[1]s', format = 'json', event_time = 'at');`
+		WITH (connector = 'file', paths = '%[1]s', format = 'json', event_time = 'at', lateness = '0s');`
 	streams := []string{"o", "p", "q"}
 	var file []byte
 	for _, name := range streams {

@@ -81,7 +81,7 @@ func TestAnAddedLookupCanBeRolledBack(t *testing.T) {
 func TestRemovingAnAsOfLookupWouldLoseItsWaitingRows(t *testing.T) {
 	const lookup = " LEFT JOIN rates FOR SYSTEM_TIME AS OF at r ON r.name = customer"
 	s := openShop(t, `CREATE TABLE rates (name text PRIMARY KEY, rate int, since timestamptz)
-		WITH (connector = 'file', paths = 'rates-*.jsonl', format = 'json', event_time = 'since', history = '1h')`,
+		WITH (connector = 'file', paths = 'rates-*.jsonl', format = 'json', event_time = 'since', lateness = '0s', history = '1h')`,
 		view("revenue", "SELECT customer, sum(amount * coalesce(rate, 1)) FROM orders"+lookup+" GROUP BY customer"))
 	s.edit(lookup, "")
 	s.edit(" * coalesce(rate, 1)", "")

@@ -18,11 +18,11 @@ type bounded struct {
 type eventTime int
 
 var eventTimes = [...]struct{ columns, options, expression string }{
-	{"at timestamptz", "event_time = 'at'", "at"},
-	{`"meta.at" timestamptz`, "event_time = 'meta.at'", `"meta.at"`},
+	{"at timestamptz", "event_time = 'at', lateness = '0s'", "at"},
+	{`"meta.at" timestamptz`, "event_time = 'meta.at', lateness = '0s'", `"meta.at"`},
 	{
 		"seconds bigint, placed timestamptz GENERATED ALWAYS AS (to_timestamp(seconds)) STORED",
-		"event_time = 'placed', compute_generated = true", "placed",
+		"event_time = 'placed', lateness = '0s', compute_generated = true", "placed",
 	},
 }
 
@@ -110,7 +110,7 @@ func (v *version) keepLookups(was version) {
 const lookupTables = `CREATE TABLE weights (article int PRIMARY KEY, weight int NOT NULL)
   WITH (connector = 'kafka', topics = 'weights', format = 'json', load = 'first');
 CREATE TABLE versions (article int PRIMARY KEY, weight int NOT NULL, since timestamptz)
-  WITH (connector = 'kafka', topics = 'versions', format = 'json', load = 'first', event_time = 'since', history = '1h');
+  WITH (connector = 'kafka', topics = 'versions', format = 'json', load = 'first', event_time = 'since', lateness = '0s', history = '1h');
 `
 
 func (b bounded) columns() string {

@@ -111,7 +111,7 @@ func (f file) yaml() string {
 			line("  %s: "+either(len(values) > 1, "[%s]", "%s"), name, strings.Join(values, ", "))
 		}
 	}
-	line("sources:\n  %s:\n    kafka: {topics: [orders]}\n    decode: json\n    time: {field: at}", f.stream)
+	line("sources:\n  %s:\n    kafka: {topics: [orders]}\n    decode: json\n    time: {field: at, lateness: 0s}", f.stream)
 	line("    types: {customer: string, units: int, price: float, region: string, item: int, at: timestamp}")
 	line("streams:")
 	for _, t := range f.totals {

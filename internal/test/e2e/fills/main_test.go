@@ -49,7 +49,7 @@ func (s *shop) trade(jobs ...*e2e.Job) {
 func (s *shop) sql(t *testing.T, statements string) *e2e.Job {
 	return e2e.SQLJob(t, `SET connections.kafka.brokers = '`+strings.Join(s.Addrs, ",")+`';
 CREATE TABLE orders (customer text, amount int, at timestamptz)
-  WITH (connector = 'kafka', topics = 'orders', group = 'off', format = 'json', event_time = 'at');
+  WITH (connector = 'kafka', topics = 'orders', group = 'off', format = 'json', event_time = 'at', lateness = '0s');
 CREATE TABLE customers (id text PRIMARY KEY, city text)
   WITH (connector = 'kafka', topics = 'customers', group = 'off', format = 'json');
 `+statements)
@@ -63,7 +63,7 @@ sources:
     kafka: {topics: [orders], group: off}
     decode: json
     types: {customer: string, amount: int, at: timestamp}
-    time: {field: at}
+    time: {field: at, lateness: 0s}
 streams:
 `+streams)
 }

@@ -97,7 +97,7 @@ func TestUpdatesOfAnOpenWindowReachKafka(t *testing.T) {
 	j, b, id := sharedJob(t, `pipeline: ID
 connections: {kafka: {brokers: BROKERS}}
 sources:
-  events: {kafka: {topics: [ID-in], group: off}, decode: json, types: {at: timestamp}, time: {field: at}}
+  events: {kafka: {topics: [ID-in], group: off}, decode: json, types: {at: timestamp}, time: {field: at, lateness: 0s}}
 streams:
   counts:
     from: events

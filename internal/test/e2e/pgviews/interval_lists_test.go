@@ -29,7 +29,7 @@ func newTimedLists(t *testing.T) timedLists {
 	const (
 		orders   = "CREATE TABLE o (id int, doc jsonb, at timestamptz)"
 		payments = "CREATE TABLE p (ref int, sku int, at timestamptz)"
-		options  = " WITH (connector = 'file', format = 'json', paths = '%s/%s*.jsonl', event_time = 'at');"
+		options  = " WITH (connector = 'file', format = 'json', paths = '%s/%s*.jsonl', event_time = 'at', lateness = '0s');"
 	)
 	r := e2e.NewReplicated(t, orders+";"+payments+`;
 		INSERT INTO o VALUES (1, '[1,2]', '2026-01-01 00:00Z'), (2, '[2,2]', '2026-01-01 00:00Z'),

@@ -84,7 +84,7 @@ func TestTheAdvisedTimestampKeepsABackfill(t *testing.T) {
 	backfill := func(options string) (*e2e.Job, string) {
 		topic := testenv.Kafka(t).Topic(t, "out", 1, map[string]string{"retention.ms": "604800000"})
 		j := e2e.SQLJob(t, fmt.Sprintf(`SET pipeline = '%s';
-			CREATE TABLE old (at timestamptz) WITH (connector = 'file', paths = 'old.csv', format = 'csv', event_time = 'at');
+			CREATE TABLE old (at timestamptz) WITH (connector = 'file', paths = 'old.csv', format = 'csv', event_time = 'at', lateness = '0s');
 			CREATE TABLE copy WITH (connector = 'kafka', topic = '%[1]s', brokers = '%s'%s) AS TABLE old;`,
 			topic, b.Addrs[0], options))
 		j.Put("old.csv", e2e.Lines("at", "2020-01-01T00:00:00Z"))

@@ -26,9 +26,9 @@ func TestOperatorsOfSQL(t *testing.T) {
 CREATE TABLE latest (id bigint PRIMARY KEY, customer text, at timestamptz)
   WITH (connector = 'file', paths = 'orders.jsonl', format = 'json');
 CREATE TABLE people (name text PRIMARY KEY, at timestamptz)
-  WITH (connector = 'file', paths = 'people.jsonl', format = 'json', event_time = 'at', history = '1d');
+  WITH (connector = 'file', paths = 'people.jsonl', format = 'json', event_time = 'at', lateness = '0s', history = '1d');
 CREATE TABLE visits (name text, at timestamptz)
-  WITH (connector = 'file', paths = 'people.jsonl', format = 'json', event_time = 'at');
+  WITH (connector = 'file', paths = 'people.jsonl', format = 'json', event_time = 'at', lateness = '0s');
 CREATE MATERIALIZED VIEW counts AS SELECT customer, count(*) FROM orders GROUP BY customer;
 CREATE MATERIALIZED VIEW shops AS SELECT upper(customer) AS who, count(DISTINCT shop) FROM orders GROUP BY who;
 CREATE MATERIALIZED VIEW newest AS SELECT customer, max(at) FROM latest GROUP BY customer;

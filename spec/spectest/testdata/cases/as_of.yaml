@@ -1,8 +1,8 @@
 pipeline: as_of
 sources:
-  payments: {file: {paths: [payments]}, decode: json, types: {at: timestamp, cur: string, amount: int}, time: {field: at}}
-  changes: {file: {paths: [rates]}, decode: json, types: {at: timestamp, cur: string, rate: int}, time: {field: at}}
-  keyed: {kafka: {brokers: ["127.0.0.1:1"], topics: [k]}, decode: json, types: {at: timestamp, rate: int}, time: {field: at}}
+  payments: {file: {paths: [payments]}, decode: json, types: {at: timestamp, cur: string, amount: int}, time: {field: at, lateness: 0s}}
+  changes: {file: {paths: [rates]}, decode: json, types: {at: timestamp, cur: string, rate: int}, time: {field: at, lateness: 0s}}
+  keyed: {kafka: {brokers: ["127.0.0.1:1"], topics: [k]}, decode: json, types: {at: timestamp, rate: int}, time: {field: at, lateness: 0s}}
 states:
   compacted: {latest: {from: keyed, key: string(_key), history: 10d}}
   rates: {latest: {from: changes, key: cur, history: 10d, remove: rate == nil}}

@@ -2,7 +2,7 @@ pipeline: origin
 on_bad_record: skip
 dead_letters: {file: {dir: out}}
 sources:
-  a: {file: {paths: [a.jsonl]}, decode: json, types: {k: string, v: int, at: timestamp}, time: {field: at}}
+  a: {file: {paths: [a.jsonl]}, decode: json, types: {k: string, v: int, at: timestamp}, time: {field: at, lateness: 0s}}
 streams:
   c: {from: a, steps: [{filter: 10 % v >= 0}, {group_by: [k]}, {aggregate: {n: count()}}]}
   passed:

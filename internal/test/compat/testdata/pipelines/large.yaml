@@ -9,12 +9,12 @@ sources:
     file: {paths: [in/visits.jsonl]}
     decode: json
     types: {id: int, user: string, page: string, at: timestamp}
-    time: {field: at, idle: 36500d}
+    time: {field: at, lateness: 0s, idle: 36500d}
   bursts:
     file: {paths: [in/bursts.jsonl]}
     decode: json
     types: {id: int, user: string, at: timestamp}
-    time: {field: at, idle: 36500d}
+    time: {field: at, lateness: 0s, idle: 36500d}
 
 streams:
   expiring_list:

@@ -17,7 +17,7 @@ sources:
     file: {paths: [in/payments.jsonl]}
     decode: json
     types: {paid: int, at: timestamp}
-    time: {field: at, idle: 36500d}
+    time: {field: at, lateness: 0s, idle: 36500d}
     on_bad_record: skip
 
 streams:

@@ -20,7 +20,7 @@ sources:
     file: {paths: [in/users.jsonl]}
     decode: json
     types: {id: string, country: string, closed: bool, at: timestamp}
-    time: {field: at, idle: 36500d}
+    time: {field: at, lateness: 0s, idle: 36500d}
     load: first
 
 states:

@@ -9,7 +9,7 @@ CREATE TABLE items (id bigint PRIMARY KEY, shop text NOT NULL, price integer, am
 CREATE TABLE shops (shop text PRIMARY KEY, fee integer, gone boolean)
   WITH (connector = 'file', paths = 'in/shops.jsonl', format = 'json', remove = 'gone');
 CREATE TABLE rates (shop text NOT NULL, rate integer, at timestamptz)
-  WITH (connector = 'file', paths = 'in/rates.jsonl', format = 'json', event_time = 'at', idle = '36500d');
+  WITH (connector = 'file', paths = 'in/rates.jsonl', format = 'json', event_time = 'at', lateness = '0s', idle = '36500d');
 CREATE TABLE sales (id bigint, shop text NOT NULL, item bigint, n integer, at timestamptz)
   WITH (connector = 'file', paths = 'in/sales.jsonl', format = 'json', event_time = 'at', lateness = '100m',
         idle = '36500d');

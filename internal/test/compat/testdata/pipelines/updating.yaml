@@ -10,12 +10,12 @@ sources:
     file: {paths: [in/items.jsonl]}
     decode: json
     types: {id: int, shop: string, price: int, amount: decimal, ratio: float, gone: bool, at: timestamp}
-    time: {field: at, idle: 36500d}
+    time: {field: at, lateness: 0s, idle: 36500d}
   shop_changes:
     file: {paths: [in/shops.jsonl]}
     decode: json
     types: {shop: string, fee: int, gone: bool, at: timestamp}
-    time: {field: at, idle: 36500d}
+    time: {field: at, lateness: 0s, idle: 36500d}
   sales:
     file: {paths: [in/sales.jsonl]}
     decode: json
@@ -25,7 +25,7 @@ sources:
     file: {paths: [in/rates.jsonl]}
     decode: json
     types: {shop: string, rate: int, at: timestamp}
-    time: {field: at, idle: 36500d}
+    time: {field: at, lateness: 0s, idle: 36500d}
 
 states:
   items: {latest: {from: item_changes, key: id, fields: [shop, price, amount, ratio, at], remove: gone}}
