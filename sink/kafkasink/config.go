@@ -42,8 +42,8 @@ type Config struct {
 	// TransactionTimeout is Kafka's transaction.timeout.ms, after which brokers abort an open transaction. It must not
 	// exceed their transaction.max.timeout.ms, and must be long enough to send a batch.
 	TransactionTimeout time.Duration
-	// ExactTimestamps sends every timestamp as it is. By default, one that is before 1970, or too far in the future
-	// for the topic, is replaced by the batch timestamp.
+	// ExactTimestamps sends every timestamp as it is. By default, the batch timestamp replaces one that is before 1970,
+	// too far in the future for the topic, or older than three quarters of the topic's retention.
 	ExactTimestamps bool
 	// Keyless declares that no record has a key, so that Check reports a compacted topic, and such a topic stops the
 	// run instead of refusing every record.

@@ -178,7 +178,7 @@ func TestAQuietSinkFindsARecreatedTopic(t *testing.T) {
 	must(t, c.write(c.start(), 2, []byte("row")))
 }
 
-func TestOutputPastTheRetentionIsReported(t *testing.T) {
+func TestTheBatchTimestampReplacesOneNearTheRetention(t *testing.T) {
 	for _, test := range []struct {
 		setting, value string
 		want           bool
@@ -186,17 +186,30 @@ func TestOutputPastTheRetentionIsReported(t *testing.T) {
 		{"cleanup.policy", "delete", true},
 		{"cleanup.policy", "compact,delete", true},
 		{"cleanup.policy", "compact", false},
-		{"message.timestamp.type", "LogAppendTime", false},
 		{"retention.ms", "-1", false},
+		{"retention.ms", "7500000", true},
 		{"retention.ms", "10800000", false},
 	} {
 		settings := map[string]string{"retention.ms": "3600000"}
 		settings[test.setting] = test.value
 		c := newChanging(configured(t, settings))
-		c.deliver(c.claimed(1), timed(0, -2*time.Hour))
-		if got := c.hasWarned("past the topic's retention"); got != test.want {
-			t.Errorf("%v: warned is %t", settings, got)
+		out := timed(-2*time.Hour, -time.Minute)
+		c.deliver(c.claimed(1), out)
+		records, err := c.Records(t.Context())
+		must(t, err)
+		isRecent := func(r sink.Record) bool { return r.Timestamp == out.Time.UnixMilli() }
+		if isRecent(records[0]) != test.want || isRecent(records[1]) || c.hasWarned("retention") {
+			t.Errorf("%v: the batch of %d has %+v", settings, out.Time.UnixMilli(), records)
 		}
+	}
+}
+
+func TestAnExactTimestampPastTheRetentionIsReported(t *testing.T) {
+	c := newChanging(configured(t, map[string]string{"retention.ms": "3600000"}))
+	c.cfg.ExactTimestamps = true
+	c.deliver(c.claimed(1), timed(0, -2*time.Hour))
+	if !c.hasWarned("past the topic's retention") {
+		t.Error("there is no warning")
 	}
 }
 

@@ -219,9 +219,10 @@ func (s *Sink) convert(ctx context.Context, rec *kgo.Record, r *sink.Record, bat
 	}
 }
 
-// timestamp returns the timestamp to send for a record whose Timestamp is own. An event time that is too far ahead for
-// the topic, such as the end of a window that is still open, is replaced by the batch timestamp. So is one before 1970,
-// which brokers store, but on which Kafka Streams and Kafka Connect fail.
+// timestamp returns the timestamp to send for a record whose Timestamp is own. The batch timestamp replaces an event time
+// that is too far ahead for the topic, such as the end of a window that is still open, or so old that the topic would soon
+// delete the record. It also replaces one before 1970, which brokers store, but on which Kafka Streams and Kafka Connect
+// fail.
 func (s *Sink) timestamp(ctx context.Context, topic string, own int64, batchTime time.Time) time.Time {
 	now := batchTime.UnixMilli()
 	switch {
@@ -229,6 +230,8 @@ func (s *Sink) timestamp(ctx context.Context, topic string, own int64, batchTime
 		return batchTime
 	case s.cfg.ExactTimestamps:
 	case own < 0, own > now && s.rulesOf(ctx, topic).tooFarAhead(own, now):
+		return batchTime
+	case now-own >= shortestRetention.Milliseconds() && s.rulesOf(ctx, topic).expiresSoon(own, now):
 		return batchTime
 	}
 	return time.UnixMilli(own)

@@ -78,7 +78,7 @@ func TestRemedyForSinkBehindInARecreatedTopic(t *testing.T) {
 	}
 }
 
-func TestTheAdvisedTimestampKeepsABackfill(t *testing.T) {
+func TestOnlyAStatedTimestampIsPastTheRetention(t *testing.T) {
 	t.Parallel()
 	b := realBrokers(t)
 	backfill := func(options string) (*e2e.Job, string) {
@@ -91,6 +91,8 @@ func TestTheAdvisedTimestampKeepsABackfill(t *testing.T) {
 		return j, j.Run(0)
 	}
 	j, log := backfill("")
+	j.Lacks(log, "past the topic's retention")
+	j, log = backfill(", timestamp = 'at'")
 	j.Tells(log, "past the topic's retention", "timestamp = 'now()'")
 	j, log = backfill(", timestamp = 'now()'")
 	j.Lacks(log, "past the topic's retention")
