@@ -11,8 +11,8 @@ import (
 )
 
 // A tombstone deletes only the rows in its own partition, so the keys of a sink with Config.Deletes stay where they are
-// when a topic grows. Any other sink may forward tombstones from its input. It uses added partitions unless it has
-// written a tombstone to the topic, or the topic is compacted.
+// when a topic grows. Any other sink may forward tombstones from its input. It uses added partitions only if it has
+// written no tombstone to the topic, and knows that the topic is not compacted.
 
 // keepsKeys reports whether the keys in a topic must stay in their partitions.
 func (c *Config) keepsKeys(l layout) bool { return c.Deletes || l.Pinned }
@@ -21,7 +21,7 @@ func (c *Config) keepsKeys(l layout) bool { return c.Deletes || l.Pinned }
 // stored first.
 func (s *Sink) settleLayouts(ctx context.Context, out *sink.Output) error {
 	for topic, hasTombstone := range s.topicsIn(out) {
-		if hasTombstone {
+		if hasTombstone || s.beginsCompacted(ctx, topic) {
 			s.watch.pin(topic)
 		}
 		if _, err := s.watch.keyPartitions(ctx, s.client, topic); err != nil {
@@ -34,26 +34,43 @@ func (s *Sink) settleLayouts(ctx context.Context, out *sink.Output) error {
 	return out.Err()
 }
 
-// followGrowth decides whether keys use the partitions that a topic has gained.
+// beginsCompacted reports whether a topic is compacted, and the sink has yet to choose the partitions for its keys. The
+// topic may have grown since another sink wrote those keys, or this one under another name.
+func (s *Sink) beginsCompacted(ctx context.Context, topic string) bool {
+	l, _ := s.watch.layoutOf(topic)
+	return l.KeyPartitions == 0 && !s.cfg.keepsKeys(l) && s.rulesOf(ctx, topic).compacted
+}
+
+// followGrowth decides whether keys use the partitions that a topic has gained. That cannot be undone, so it needs the
+// topic's current rules.
 func (s *Sink) followGrowth(ctx context.Context, topic string) {
+	if s.rules[topic].denied { // the sink asks again once the rules have expired
+		s.warnOfUnknownPolicy(topic)
+		return
+	}
+	delete(s.rules, topic)
 	switch rules := s.rulesOf(ctx, topic); {
 	case rules.compacted:
 		s.watch.pin(topic)
-		return
 	case rules.denied:
-		logging.Warn(s.log, logging.Warning{
-			Subject: s.cfg.subject(topic, "partitions"),
-			Text: "the topic has gained partitions, and the sink may not read whether it is compacted; it uses them, " +
-				"so a compacted topic keeps the earlier record of each key that moves",
-			Remedy: phrase.Plain("if the topic is compacted, check whether its consumers depend on that, " +
-				"and grant DescribeConfigs on it before it grows again"),
-		})
-	case !rules.known: // spreading cannot be undone, so the next batch asks again
-		delete(s.rules, topic)
+		s.warnOfUnknownPolicy(topic)
+	case rules.known:
+		s.watch.spread(topic)
+		s.client.ForceMetadataRefresh()
+	}
+}
+
+func (s *Sink) warnOfUnknownPolicy(topic string) {
+	if s.unknownPolicy[topic] {
 		return
 	}
-	s.watch.spread(topic)
-	s.client.ForceMetadataRefresh()
+	s.unknownPolicy[topic] = true
+	logging.Warn(s.log, logging.Warning{
+		Subject: s.cfg.subject(topic, "partitions"),
+		Text: "the topic has gained partitions, and the sink may not read whether it is compacted; " +
+			"it keeps its keys in the former partitions, so that updates reach their rows",
+		Remedy: phrase.Plain("grant DescribeConfigs on the topic; the sink then uses all partitions, unless it is compacted"),
+	})
 }
 
 // topicsIn returns the topics to which a batch writes keys, and whether it has a tombstone for each. It does not read

@@ -43,7 +43,7 @@ func (e *electing) failDescriptions(with *kerr.Error) (repair func()) {
 	return func() { repaired.Store(true) }
 }
 
-func TestKeysSpreadOnlyOnceTheTopicsRulesAreKnownOrDenied(t *testing.T) {
+func TestKeysSpreadOnlyOnceTheTopicIsKnownNotToBeCompacted(t *testing.T) {
 	for _, c := range []struct {
 		policy  string
 		failure *kerr.Error
@@ -52,7 +52,8 @@ func TestKeysSpreadOnlyOnceTheTopicsRulesAreKnownOrDenied(t *testing.T) {
 	}{
 		{"compact", kerr.UnknownServerError, []int32{1, 1}, "keeps its keys"},
 		{"delete", kerr.UnknownServerError, []int32{1, 2}, ""},
-		{"delete", kerr.TopicAuthorizationFailed, []int32{2, 2}, "grant DescribeConfigs"},
+		{"delete", kerr.TopicAuthorizationFailed, []int32{1, 2}, "grant DescribeConfigs"},
+		{"compact", kerr.TopicAuthorizationFailed, []int32{1, 1}, "keeps its keys"},
 	} {
 		var log strings.Builder
 		e := newElecting(t)
@@ -60,7 +61,7 @@ func TestKeysSpreadOnlyOnceTheTopicsRulesAreKnownOrDenied(t *testing.T) {
 		e.cfg.Logger = hclog.New(&hclog.LoggerOptions{Output: &log, Level: hclog.Warn})
 		s := e.claimed()
 		admin := kadm.NewClient(s.client)
-		_, err := admin.CreateTopic(t.Context(), 1, 1, map[string]*string{"cleanup.policy": &c.policy}, "grows")
+		_, err := admin.CreateTopic(t.Context(), 1, 1, map[string]*string{"cleanup.policy": new("delete")}, "grows")
 		e.must(err)
 		settle := func() int32 {
 			e.must(s.settleLayouts(t.Context(), e.keyed(1, "grows")))
@@ -68,6 +69,8 @@ func TestKeysSpreadOnlyOnceTheTopicsRulesAreKnownOrDenied(t *testing.T) {
 			return l.KeyPartitions
 		}
 		settle()
+		_, err = admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "cleanup.policy", Value: &c.policy}}, "grows")
+		e.must(err)
 		_, err = admin.UpdatePartitions(t.Context(), 2, "grows")
 		e.must(err)
 		e.must(s.watch.checkTopics(t.Context(), s.client))
@@ -75,6 +78,7 @@ func TestKeysSpreadOnlyOnceTheTopicsRulesAreKnownOrDenied(t *testing.T) {
 		repair := e.failDescriptions(c.failure)
 		got := []int32{settle()}
 		repair()
+		s.expireRules(time.Now().Add(2 * rulesLifetime))
 		got = append(got, settle())
 		warned := log.String()
 		if !slices.Equal(got, c.want) || !strings.Contains(warned, c.warning) || c.warning == "" && warned != "" {

@@ -145,6 +145,21 @@ func TestTombstonesReachTheirRowsAfterATopicHasGrown(t *testing.T) {
 	})
 }
 
+func TestARenamedSinkKeepsTheKeysOfACompactedTopicThatHasGrown(t *testing.T) {
+	c := newChanging(configured(t, map[string]string{"cleanup.policy": "compact"}))
+	must(t, c.write(c.start(), 1, []byte("row")))
+	_, err := kadm.NewClient(c.client).UpdatePartitions(t.Context(), 3, c.name)
+	must(t, err)
+	c.awaitPartitions(3)
+	c.cfg.Sink = "renamed"
+	must(t, c.write(c.start(), 2, []byte("update")))
+	filled, err := filledPartitions(t.Context(), c.client, c.name)
+	must(t, err)
+	if len(filled) != 1 {
+		t.Errorf("the partitions end at %v", filled)
+	}
+}
+
 func TestABatchFindsARecreatedTopic(t *testing.T) {
 	withAndWithoutTransactions(t, func(t *testing.T, k *testenv.KafkaServer, c *changing) {
 		s := c.start()

@@ -33,22 +33,24 @@ type Sink struct {
 
 	unplaced sync.Map // the error of each *kgo.Record on which Config.Partitioner has failed
 
-	mu       sync.Mutex
-	client   *kgo.Client   // created by a claim; nil before the first claim and after a failure
-	progress sink.Progress // as the group holds it; valid if there is a client
-	epoch    batch.Epoch   // of the last claim, even if that has failed; 0 before the first, and once it is fenced
-	open     *sink.Progress
-	pending  tails      // of the open transaction
-	bare     bool       // the open transaction has no records, so the client does not know of it
-	txid     batch.Txid // selects the partition for records without a key
-	head     []byte     // the result of Config.Head
-	keyHead  []byte     // the result of Config.KeyHead
-	closing  chan struct{}
-	refresh  sync.WaitGroup
-	rules    map[string]topicRules // by topic; valid if there is a client
+	mu         sync.Mutex
+	client     *kgo.Client   // created by a claim; nil before the first claim and after a failure
+	progress   sink.Progress // as the group holds it; valid if there is a client
+	epoch      batch.Epoch   // of the last claim, even if that has failed; 0 before the first, and once it is fenced
+	open       *sink.Progress
+	pending    tails      // of the open transaction
+	bare       bool       // the open transaction has no records, so the client does not know of it
+	txid       batch.Txid // selects the partition for records without a key
+	head       []byte     // the result of Config.Head
+	keyHead    []byte     // the result of Config.KeyHead
+	closing    chan struct{}
+	refresh    sync.WaitGroup
+	rules      map[string]topicRules // by topic; valid if there is a client
+	rulesSince time.Time             // when rules was last empty
 	// pieceBytes, if not 0, limits what is sent at once, because a topic has refused the client's full record batches.
 	pieceBytes    int
 	pastRetention map[string]bool // the topics that checkRetention has warned of
+	unknownPolicy map[string]bool // the topics that warnOfUnknownPolicy has warned of
 
 	// connected is set once a claim or a batch has succeeded in this run, and sent once a batch has. See denied.
 	connected, sent atomic.Bool
@@ -71,6 +73,7 @@ func newSink(cfg Config) *Sink {
 	s := &Sink{cfg: cfg, log: cfg.Logger, closing: make(chan struct{})}
 	s.identities = map[string]sinkport.TopicIdentity{}
 	s.pastRetention = map[string]bool{}
+	s.unknownPolicy = map[string]bool{}
 	s.watch = newLossWatch(&s.cfg)
 	s.stopWatching = s.watch.start()
 	s.port = sinkport.New(s, abilities{producer{s}})
@@ -197,6 +200,7 @@ func (s *Sink) connect(ctx context.Context, opts ...kgo.Opt) error {
 		return configError("kafka", "correct the client's options", "%w", err)
 	}
 	s.client, s.rules = client, map[string]topicRules{}
+	s.rulesSince = time.Now()
 	s.watch.use(client)
 	if s.cfg.Head != nil {
 		s.head, err = s.cfg.Head(ctx)

@@ -69,7 +69,18 @@ func describeTopic(ctx context.Context, client *kgo.Client, topic string) topicR
 	return rules
 }
 
-// rulesOf returns the rules of a topic. They are cached until the next failure.
+// rulesLifetime is for how long the rules of topics are cached.
+const rulesLifetime = 5 * time.Minute
+
+// expireRules drops the cached rules if they are old. It is called between batches, so that each batch has one set.
+func (s *Sink) expireRules(now time.Time) {
+	if now.Sub(s.rulesSince) > rulesLifetime {
+		clear(s.rules)
+		s.rulesSince = now
+	}
+}
+
+// rulesOf returns the rules of a topic. They are cached until the next failure, or for rulesLifetime.
 func (s *Sink) rulesOf(ctx context.Context, topic string) topicRules {
 	rules, ok := s.rules[topic]
 	if !ok {
