@@ -64,12 +64,12 @@ func init() {
 		Settings: kafkaTarget(
 			connector.Setting{
 				Name: "key", Kind: connector.Expr, Default: "none", Example: "key: id",
-				Doc: "The record key, as text; null means no key. Without keys, a batch goes to one partition.",
+				Doc: "The record key, as text or bytes; null means no key. Without keys, a batch goes to one partition.",
 			},
 			connector.Setting{
 				Name: "headers", Kind: connector.Map, AnyKey: true,
 				Item: &connector.Setting{
-					Kind: connector.Expr, Doc: "The header's value, as text. Null omits the header.",
+					Kind: connector.Expr, Doc: "The header's value, as text or bytes. Null omits the header.",
 				},
 				Example: "headers: {trace: _headers.trace}", Doc: "Record headers.",
 			},

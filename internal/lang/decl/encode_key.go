@@ -19,9 +19,13 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/setting"
 )
 
+// textKey is the format of keys that are written as text.
+const textKey = "text"
+
 func encodeKeyField() *setting.Field {
 	return &setting.Field{
-		Name: "encode_key", Kind: setting.Enum, Enum: []string{"avro", "protobuf", SerializedKey}, Default: "text",
+		Name: "encode_key", Kind: setting.Enum, Enum: []string{textKey, "avro", "protobuf", SerializedKey},
+		Default: "`text`; for a `bytea` in SQL, `kafka`",
 		Example: "encode_key: {avro: {schema: key.avsc}}",
 		Doc:     "The format of a Kafka sink's `key`. See [Written keys](formats.md#written-keys).",
 		EnumOr:  &setting.Field{Kind: setting.Object, Fields: append(encodeFormats("key"), serializedKeyField())},
@@ -59,7 +63,7 @@ type KeyField struct {
 
 // readEncodeKey reads the setting encode_key, which may be nil, and loads its schema.
 func (b *reader) readEncodeKey(s *Sink, n *setting.Node) {
-	if n == nil || s.Connector == "" {
+	if n == nil || n.Text == textKey || s.Connector == "" {
 		return
 	}
 	k := &EncodeKey{Encode: encodeOf(n)}

@@ -81,8 +81,9 @@ type Sink struct {
 	SQLTypes   map[string]sqlfunc.Type // the types of its query's columns, by name
 	Locale     sqlfunc.Locale
 	MinimalKey []string // see sinkport.Form
-	Warnings   []string // a run logs them when it opens the sink
+	ByteaKey   bool     // see plan.SinkTraits
 
+	statesChanges  bool                         // it has the setting changes, valid or not
 	decimalNumbers bool                         // it writes JSON with json_decimals: number
 	columnTypes    map[string]sqlsink.FieldType // the column types of a table; CheckFields fills it
 }
@@ -188,7 +189,7 @@ func (s *Sink) Destination() string {
 	if s.Locale.Zone != "" && s.Zone() != "" {
 		parts = append(parts, "times in "+s.Locale.Zone)
 	}
-	parts = append(parts, s.Record.text()...)
+	parts = append(parts, s.recordText()...)
 	if len(s.Fields) > 0 && !s.Table {
 		parts = append(parts, "fields "+strings.Join(setting.TextsOf(s.Fields), ", "))
 	}

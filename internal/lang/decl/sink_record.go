@@ -1,6 +1,9 @@
 package decl
 
-import "github.com/tridentd/tridentd/internal/base/phrase"
+import (
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+)
 
 // Record holds the expressions that compute the parts of a Kafka record other than its key and value.
 type Record struct {
@@ -42,15 +45,26 @@ func (d *Record) Exprs() []*Expr {
 	return all
 }
 
-// text returns the plan text of the settings that are set.
-func (d *Record) text() (parts []string) {
+// IsBytea reports whether an expression of a sink in SQL is just a column of the type bytea.
+func (s *Sink) IsBytea(x Expr) bool {
+	column, isColumn := x.Parsed.Name()
+	return isColumn && s.SQLTypes[column] == sqlfunc.Bytea
+}
+
+// recordText returns the plan text of the settings in s.Record that are set.
+func (s *Sink) recordText() (parts []string) {
+	d := &s.Record
 	for _, x := range []*Expr{d.Topic, d.Timestamp, d.Tombstone} {
 		if x != nil {
 			parts = append(parts, x.Name+" "+x.Parsed.String())
 		}
 	}
 	for _, h := range d.Headers {
-		parts = append(parts, "header "+h.Name+" = "+h.Parsed.String())
+		text := "header " + h.Name + " = " + h.Parsed.String()
+		if s.IsBytea(h) {
+			text += " as bytes"
+		}
+		parts = append(parts, text)
 	}
 	return parts
 }

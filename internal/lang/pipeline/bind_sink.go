@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
 	"github.com/tridentd/tridentd/internal/lang/bind"
@@ -50,7 +51,7 @@ func (b *Binder) write(s *decl.Sink, e *bind.Env) *rel.Write {
 	if s.Remove != nil {
 		w.Remove = b.Condition(*s.Remove, "delete_if", e)
 	}
-	b.record(&s.Record, w, e)
+	b.record(s, w, e)
 	if s.Deletes != nil {
 		if x, errs := s.Deletes.BindAs(e.Scope, "filter", types.Bool.Type); len(errs) == 0 { // otherwise delete_if has been reported
 			w.Remove, w.Tombstone = x, !s.Table
@@ -147,7 +148,8 @@ func (b *Binder) folderTime(by *setting.Node, e *bind.Env) rel.ColumnID {
 }
 
 // record binds the expressions for a record's topic, timestamp, headers and tombstone condition, and adds them to w.
-func (b *Binder) record(d *decl.Record, w *rel.Write, e *bind.Env) {
+func (b *Binder) record(s *decl.Sink, w *rel.Write, e *bind.Env) {
+	d := &s.Record
 	typed := func(x *decl.Expr, want, hint string, kinds ...vec.Kind) *scalar.Expr {
 		if x == nil {
 			return nil
@@ -162,6 +164,9 @@ func (b *Binder) record(d *decl.Record, w *rel.Write, e *bind.Env) {
 	w.Timestamp = typed(d.Timestamp, "a timestamp", "convert it with timestamp()", vec.Time)
 	for _, h := range d.Headers {
 		x, _ := b.Typed(h, e)
+		if s.IsBytea(h) {
+			x = sqlfunc.FromOutput(x, sqlfunc.Bytea)
+		}
 		w.Headers = append(w.Headers, rel.Header{Name: h.Name, Value: x})
 	}
 	if x := d.Tombstone; x != nil {

@@ -1,13 +1,10 @@
 package pipeline
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/connector"
 	"github.com/tridentd/tridentd/internal/base/relname"
@@ -115,9 +112,6 @@ func (p *Pipeline) planSink(name, describe string, s *decl.Sink) plan.Sink {
 		opened, err := target.Open(p.Decl.Name, relname.Escape(name), p.inDir(env))
 		if err != nil {
 			return nil, err
-		}
-		for _, text := range s.Warnings {
-			cmp.Or(env.Logger, hclog.NewNullLogger()).Warn(text)
 		}
 		if formed, ok := sinkport.As[sinkport.Formed](opened); ok {
 			formed.SetForm(s.Form())

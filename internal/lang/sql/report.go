@@ -103,7 +103,6 @@ func (s *script) reportQueries() {
 		s.binder.Report.Streams = append(s.binder.Report.Streams, plan.Remark{What: q.Name, Says: kind})
 		s.warnOfLostZeros(q)
 		s.warnOfMergedKeys(q)
-		s.warnOfHexadecimal(q)
 		if clockReads.Finds(q.root) {
 			s.binder.DependsOnBatches(q.label(), "its rows are those for the timestamp of the last batch")
 		}

@@ -145,6 +145,7 @@ type query struct {
 	notFinal *planner.NotFinalError // why a sink that can only append does not imply emit = 'final'
 
 	minimalKey []string // see sinkport.Form
+	byteaKey   bool     // see plan.SinkTraits
 
 	// These are set if planWithKey has added a key, or checks one.
 	sinkKey *algebra.SinkKey

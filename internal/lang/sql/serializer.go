@@ -1,7 +1,6 @@
 package sql
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/compile/catalog"
@@ -90,13 +89,20 @@ func serializedColumn(t *sqlfile.Table) (name string, _ sqlfunc.Type) {
 }
 
 // chooseSerializer completes the option encode_key of a sink whose key is a column. Package decl reports any other key.
+// The format of a bytea is kafka by default, which writes its bytes.
 func (w sqlSink) chooseSerializer() {
-	format := w.entry.find("encode_key")
 	key := w.target.find("key")
-	if !lacksSerializer(format) || key == nil || len(key.values) != 1 {
+	if key == nil || len(key.values) != 1 {
 		return
 	}
-	if serializer, exists := serializerOf(w.sinkTypes(w.q.Name)[copiedColumn(key.values[0].Text)]); exists {
+	keyType := w.q.typesByName()[copiedColumn(key.values[0].Text)]
+	if w.kind == "kafka" && keyType == sqlfunc.Bytea && w.entry.find("encode_key") == nil {
+		w.entry.below(w.q.At, "encode_key").imply(decl.SerializedKey)
+		w.q.byteaKey = true
+	}
+	format := w.entry.find("encode_key")
+	serializer, exists := serializerOf(keyType)
+	if exists && lacksSerializer(format) {
 		implySerializer(format, serializer)
 	}
 }
@@ -109,28 +115,4 @@ func copiedColumn(expression string) string {
 	}
 	name, _ := x.Name()
 	return name
-}
-
-// warnOfHexadecimal warns of a Kafka sink whose key or header is the text of a bytea. The consumers of existing topics
-// rely on that text, so the bytes need an option.
-func (s *script) warnOfHexadecimal(q *query) {
-	if !q.sink || q.target.Connector != "kafka" {
-		return
-	}
-	warn := func(column, part, remedy string) {
-		text := fmt.Sprintf(`%s writes the bytea %s into %s as hexadecimal text, such as \x6162; `+
-			"to write the bytes, %s; to keep the text, cast the column to text", q.label(), column, part, remedy)
-		s.binder.Warn("%s", text)
-		q.target.Warnings = append(q.target.Warnings, text)
-	}
-	types := q.target.SQLTypes
-	key := copiedColumn(q.target.Settings.Get("key").Str())
-	if types[key] == sqlfunc.Bytea && q.target.EncodeKey == nil {
-		warn(key, "its keys", "add the option encode_key = 'kafka'")
-	}
-	for name, header := range q.target.Settings.Get("headers").All() {
-		if column := copiedColumn(header.Str()); types[column] == sqlfunc.Bytea {
-			warn(column, "the header "+name, "set it to 'from_hex(substr("+header.Str()+", 2))'")
-		}
-	}
 }

@@ -135,7 +135,7 @@ func (w sqlSink) listKeyColumns() {
 // isPlainKey reports whether the key of a record is the value of its only column, and not an object. That cannot be an
 // array.
 func (w sqlSink) isPlainKey(columns []string) bool {
-	return len(columns) == 1 && !w.sinkTypes(w.q.Name)[columns[0]].Array
+	return len(columns) == 1 && !w.q.typesByName()[columns[0]].Array
 }
 
 // checkNullsOfKey refuses a key that is written as JSON if it may hold both SQL's null and JSON's. Two rows would then
@@ -275,12 +275,17 @@ func (s *script) declareForms(d *decl.Declaration) {
 		q := s.queries[slices.IndexFunc(s.queries, func(q *query) bool { return q.Name == target.Name })]
 		target.Locale = s.content.Locale
 		target.MinimalKey = q.minimalKey
+		target.ByteaKey = q.byteaKey
 	}
 }
 
 // sinkTypes returns the types of the columns that a sink writes, by name.
 func (s *script) sinkTypes(sink string) map[string]sqlfunc.Type {
-	q := s.queries[slices.IndexFunc(s.queries, func(q *query) bool { return q.Name == sink })]
+	return s.queries[slices.IndexFunc(s.queries, func(q *query) bool { return q.Name == sink })].typesByName()
+}
+
+// typesByName returns the types of a query's columns. It returns nil if the query is not bound.
+func (q *query) typesByName() map[string]sqlfunc.Type {
 	if q.Bound == nil {
 		return nil
 	}

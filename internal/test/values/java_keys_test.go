@@ -6,6 +6,9 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/tridentd/tridentd/internal/test/aged"
+	"github.com/tridentd/tridentd/txstate"
 )
 
 const (
@@ -157,43 +160,76 @@ func TestAWiderKeyFromJavaIsAnotherKey(t *testing.T) {
 	s.expectKeys(int1234)
 }
 
+const (
+	hex1234    = `\x000004d2`
+	writesText = ", encode_key = 'text'"
+)
+
 func TestForwardingABinaryKey(t *testing.T) {
 	t.Parallel()
-	const warning = "writes the bytea _key into its keys as hexadecimal text"
-	for _, c := range []struct {
-		options, query, key string
-		warns               bool
-	}{
-		{"", "TABLE t", `\x000004d2`, true},
-		{"", "SELECT _key::text AS _key, a FROM t", `\x000004d2`, false},
-		{writesJava, "TABLE t", int1234, false},
+	for _, c := range []struct{ columns, options, query, key string }{
+		{"_key bytea, a int", ", key = '_key'", "TABLE t", int1234},
+		{"_key bytea, a int", ", key = '_key'", "SELECT _key::text AS _key, a FROM t", hex1234},
+		{"_key bytea, a int", ", key = '_key'" + writesText, "TABLE t", hex1234},
+		{"_key bytea PRIMARY KEY, a int", "", "TABLE t", int1234},
 	} {
 		s := newStock(t, "")
 		s.broker.send(kgo.KeyStringRecord(int1234, `{"a":1}`))
-		log := s.run(0, s.forward("_key bytea, a int", "", ", key = '_key'"+c.options, c.query))
-		if strings.Contains(log, warning) != c.warns {
-			t.Errorf("%+v: the log is %q", c, log)
-		}
+		s.run(0, s.forward(c.columns, "", c.options, c.query))
 		s.expectKeys(c.key)
 	}
 }
 
+func TestUpgradingASinkWithHexadecimalKeys(t *testing.T) {
+	t.Parallel()
+	for option, key := range map[string]string{writesText: `\x61`, writesJava: "a"} {
+		s := newStock(t, "")
+		file := func(option string) string { return s.forward("_key bytea", "", ", key = '_key'"+option, "TABLE t") }
+		s.broker.send(kgo.KeyStringRecord(int1234, "{}"))
+		s.run(0, file(writesText))
+		aged.Store(t, s.path("data/p"), "p", txstate.Semantics9, nil)
+
+		s.broker.send(kgo.KeyStringRecord("a", "{}"))
+		expectText(t, s.run(exitStopped, file("")), strings.TrimPrefix(option, ", "))
+		s.run(0, file(option))
+		s.expectKeys(hex1234, key)
+	}
+}
+
+// lastHeaders returns the headers of the last of n records in the topic "stock", which must all have one key.
+func (s stock) lastHeaders(n int) map[string]string {
+	client := s.broker.client(kgo.ConsumeTopics("stock"))
+	var records []*kgo.Record
+	for len(records) < n {
+		fetches := client.PollFetches(s.t.Context())
+		check(s.t, fetches.Err())
+		records = append(records, fetches.Records()...)
+	}
+	headers := map[string]string{}
+	for _, h := range records[n-1].Headers {
+		headers[h.Key] = string(h.Value)
+	}
+	return headers
+}
+
 func TestForwardingABinaryHeader(t *testing.T) {
 	t.Parallel()
-	const remedy = "'from_hex(substr(k, 2))'"
-	s := newStock(t, "")
-	s.broker.send(kgo.KeyStringRecord(int1234, "{}"))
-	headers := ", headers.text = 'k', headers.raw = " + remedy
-	log := s.run(0, s.forward("_key bytea", "", headers, "SELECT _key AS k FROM t"))
-	expectText(t, log, "into the header text as hexadecimal text", remedy)
+	for _, columns := range []string{"_key bytea, a int", "_key bytea PRIMARY KEY, a int"} {
+		s := newStock(t, "")
+		file := func(headers string) string {
+			return s.forward(columns, "", ", key = 'k', encode_key = 'kafka', "+headers, "SELECT _key AS k, a, NULL::bytea AS absent FROM t")
+		}
+		s.broker.send(kgo.KeyStringRecord(int1234, `{"a":1}`))
+		s.run(0, file("headers.raw = 'string(k)'"))
+		if got := s.lastHeaders(1); got["raw"] != hex1234 {
+			t.Errorf("%s: the headers are %q, want text", columns, got)
+		}
+		aged.Store(t, s.path("data/p"), "p", txstate.Semantics9, nil)
 
-	fetches := s.broker.client(kgo.ConsumeTopics("stock")).PollRecords(t.Context(), 1)
-	check(t, fetches.Err())
-	got := map[string]string{}
-	for _, h := range fetches.Records()[0].Headers {
-		got[h.Key] = string(h.Value)
-	}
-	if got["text"] != `\x000004d2` || got["raw"] != int1234 {
-		t.Errorf("the headers are %q", got)
+		s.broker.send(kgo.KeyStringRecord(int1234, `{"a":2}`))
+		s.run(0, file("headers.raw = 'k', headers.absent = 'absent'"))
+		if got := s.lastHeaders(2); len(got) != 1 || got["raw"] != int1234 {
+			t.Errorf("%s: the headers are %q, want bytes", columns, got)
+		}
 	}
 }
