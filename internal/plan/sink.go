@@ -43,6 +43,12 @@ type SinkTraits struct {
 	TableKey []string
 	// OnServer says that the destination is known not to be local, so that a standby can reach it too.
 	OnServer bool
+
+	// ImpliedUpsert says that the sink upserts without the setting `changes`, because its stream can delete rows.
+	ImpliedUpsert bool
+	// ByteaKey says that its key is a bytea, and that it lacks the setting encode_key. ByteaHeaders says that one of
+	// its headers is a bytea.
+	ByteaKey, ByteaHeaders bool
 }
 
 // StoredSinks returns the sinks in SQL whose rows a state holds. Only these can be held, and corrected afterwards.

@@ -68,6 +68,8 @@ type Events struct {
 	FillsSink bool `json:",omitempty"`
 	// ChecksKey says that the steps before it check that sink's key. A row that fails there holds the sink, under any policy.
 	ChecksKey bool `json:",omitempty"`
+	// UniqueFor names a sink for which two current rows with the same key stop the run. It does not affect the results.
+	UniqueFor string `json:"-"`
 }
 
 func (e *Events) derive(d *Deriver) Properties {

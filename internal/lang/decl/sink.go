@@ -126,6 +126,7 @@ func (b *reader) sink(name string, n *setting.Node) *Sink {
 	}
 	b.readDecimals(s, n.Get(jsonDecimals))
 	b.readEncodeKey(s, n.Get("encode_key"))
+	s.statesChanges = n.Has("changes")
 	if changes := n.Get("changes"); changes != nil {
 		b.readChanges(s, changes)
 	}

@@ -18,13 +18,16 @@ const (
 	hiddenTopic = "__topic"
 )
 
+// NewValues is the value of `changes` with which a sink drops the deletes of its stream.
+const NewValues = "new_values"
+
 func changesField() *setting.Field {
 	return &setting.Field{
-		Name: "changes", Kind: setting.Enum, Enum: []string{"upsert"}, Default: "new rows only",
-		Example: "changes: upsert",
-		Doc: "Writes the deletes of an updating stream too. `upsert` replaces or deletes the row of each changed " +
-			"`key` " +
-			"in a table or in Redis, and writes keyed records and tombstones to Kafka.",
+		Name: "changes", Kind: setting.Enum, Enum: []string{"upsert", NewValues}, Example: "changes: upsert",
+		Default: "`upsert` by a unique `key`, if the stream can delete rows",
+		Doc: "How the sink writes an updating stream. `upsert` replaces or deletes the row of each changed `key` " +
+			"in a table or in Redis, and writes keyed records and tombstones to Kafka. `new_values` writes new and " +
+			"changed rows, and drops deletes (YAML only).",
 		EnumOr: &setting.Field{Kind: setting.Object, Fields: []*setting.Field{
 			{
 				Name: "op", Kind: setting.FieldName, Required: true,
@@ -47,12 +50,26 @@ type Changes struct {
 	Op       string          // the field that takes the operation
 	Key      *setting.Node   // the fields that identify a row; nil for none
 	NeedsKey int             // see rel.Events
+	Implied  bool            // the file lacks the setting: see Declaration.ImplyUpserts
+}
+
+// ImplyUpserts makes the named sinks upsert, although they lack the setting `changes`. Their keys must then be unique.
+func (d *Declaration) ImplyUpserts(r *ExprReader, names []string) {
+	b := &reader{ExprReader: r, d: d}
+	for _, s := range d.Sinks {
+		if slices.Contains(names, s.Name) {
+			b.readChanges(s, &setting.Node{Text: "upsert", At: s.At, KeyAt: s.At})
+			s.Changes.Implied = true
+		}
+	}
 }
 
 // readChanges makes a sink read the changes of its inputs, as the setting n says.
 func (b *reader) readChanges(s *Sink, n *setting.Node) {
 	c := &Changes{Stream: s.Name + ".changes", Settings: n, From: s.From, Op: HiddenOp, Key: s.Settings.Get("key")}
 	switch {
+	case n.Text == NewValues:
+		return
 	case n.Text != "upsert":
 		c.Op, c.Key = b.operationField(s, n.Get("op")), n.Get("key")
 		if c.Op == "" {
@@ -60,7 +77,7 @@ func (b *reader) readChanges(s *Sink, n *setting.Node) {
 		}
 	case s.Connector == "": // it is invalid, which has been reported
 		return
-	case !s.canUpsert():
+	case !s.CanUpsert():
 		b.Advise(n.At, phrase.Option("changes.op", "op"),
 			"sink %s: the connector %s cannot delete by key", s.Name, s.Connector)
 		return
@@ -123,16 +140,16 @@ func (s *Sink) notNullKeys(n int) int {
 	return n
 }
 
-// canUpsert reports whether the sink's connector can replace and delete by key.
-func (s *Sink) canUpsert() bool { return s.Table || s.Connector == "kafka" }
+// CanUpsert reports whether the sink's connector can replace and delete by key.
+func (s *Sink) CanUpsert() bool { return s.Table || s.Connector == "kafka" }
 
-// SuggestedChanges returns the setting `changes` that suits the sink.
-func (s *Sink) SuggestedChanges() phrase.Setting {
-	if s.canUpsert() && s.Settings.Has("key") {
-		return phrase.Option("changes", "upsert")
-	}
-	return phrase.Option("changes.op", "op")
+// HasUpsertKey reports whether the sink has a valid key by which it can replace and delete.
+func (s *Sink) HasUpsertKey() bool {
+	return s.Table && s.Settings.Get("key") != nil || s.Connector == "kafka" && s.Key != nil
 }
+
+// SettlesDeletes reports whether the sink's settings say which rows are deleted from its destination.
+func (s *Sink) SettlesDeletes() bool { return s.statesChanges || s.Settings.Has("delete_if") }
 
 // Hides reports whether a field exists only for the sink's own use.
 func (s *Sink) Hides(field string) bool {

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/vec"
@@ -21,7 +20,7 @@ import (
 
 // AddWrite adds a node to the plan that writes the rows of e to a sink. It does not modify e.
 func (b *Binder) AddWrite(s *decl.Sink, e *bind.Env) {
-	b.warnOfDeletes(s, e)
+	b.checkDeletes(s, e)
 	e = e.Clone()
 	e.DefineMembers(s.Label(), setting.TextsOf(s.Fields))
 	b.Written.Outputs = append(b.Written.Outputs, b.write(s, e))
@@ -185,21 +184,6 @@ func (b *Binder) plainField(s *decl.Sink, e *bind.Env) []string {
 			"sink %s: %s writes one field, and there are %d", s.Name, phrase.Encode(s.Encode.Form), len(all))
 	}
 	return all
-}
-
-// warnOfDeletes warns if a sink receives a stream whose rows can be deleted.
-func (b *Binder) warnOfDeletes(s *decl.Sink, e *bind.Env) {
-	deleting := slices.DeleteFunc(slices.Clone(e.Rows().Producers), func(op rel.Operator) bool {
-		a, ok := op.(*rel.Aggregate)
-		return ok && !b.Builder.Retracted(a) && a.State.TTL == nil && !a.Windows.Keyed()
-	})
-	if len(deleting) > 0 {
-		b.Warn("%s receives the new rows of %s but not their deletes; to get those, %s, "+
-			"and if the pipeline has run before, then migrate it with %s, "+
-			"which does not remove the rows whose deletes the sink has missed",
-			s.Label(), ProducerNames(deleting), phrase.Set(s.SuggestedChanges()),
-			cmdline.Backfill.Set(s.Name+".changes.events"))
-	}
 }
 
 // ProducerNames joins the names of the operators' streams for use in a message.

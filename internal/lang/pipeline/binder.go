@@ -29,6 +29,8 @@ type Binder struct {
 	// Optimize sets these.
 	Optimized *rel.Plan
 	Stages    *stages.Graph
+
+	needUpserts []string // see checkDeletes
 }
 
 func newBinder(r *decl.ExprReader, d *decl.Declaration, kept Choices) *Binder {

@@ -26,6 +26,7 @@ type File struct {
 	Env              func(name string) (string, bool)
 	Kept             Choices
 	dir              string
+	upserting        []string // see decl.Declaration.ImplyUpserts
 }
 
 // Declare returns the declaration in the file's settings. omitted names the sinks that the pipeline runs without.
@@ -36,6 +37,7 @@ func (f *File) Declare(settings *setting.Node, omitted ...string) (*decl.Declara
 	tables := decl.OmitSinks(settings, omitted)
 	d := decl.Read(f.ExprReader, settings, f.dir)
 	d.OmittedSinks = tables
+	d.ImplyUpserts(f.ExprReader, f.upserting)
 	return d, nil
 }
 

@@ -69,8 +69,10 @@ func keepingLast(reparse func(Choices) (*Pipeline, error)) func(Choices) (*Pipel
 }
 
 // parse reads and checks a file with one spelling of its columns. kept holds the choices that an existing store
-// requires.
-func parse(l Language, name string, src []byte, opts Options, spelling *decl.ColumnSpelling, kept Choices) (*Pipeline, error) {
+// requires. upserting names the sinks that upsert without the setting `changes`.
+func parse(
+	l Language, name string, src []byte, opts Options, spelling *decl.ColumnSpelling, kept Choices, upserting ...string,
+) (*Pipeline, error) {
 	r, err := diag.NewReporter(name, src, l.Dialect)
 	if err != nil {
 		return nil, err
@@ -81,7 +83,7 @@ func parse(l Language, name string, src []byte, opts Options, spelling *decl.Col
 	}
 	f := &File{
 		ExprReader: &decl.ExprReader{Reporter: r, Parser: expr.Parser{Functions: functions}},
-		Env:        opts.LookupEnv(), dir: opts.Dir, Kept: kept,
+		Env:        opts.LookupEnv(), dir: opts.Dir, Kept: kept, upserting: upserting,
 	}
 	d, c, err := l.Read(f)
 	if err != nil {
@@ -92,6 +94,10 @@ func parse(l Language, name string, src []byte, opts Options, spelling *decl.Col
 	p.compiling = new(sync.Mutex)
 	p.parseOther = func(text string) (*Pipeline, error) { return Parse(l, name, []byte(text), opts) }
 	c.Bind(p.Binder)
+	if len(upserting) == 0 && len(p.Binder.needUpserts) > 0 {
+		// Only binding shows which streams can delete rows, and a sink that upserts needs steps of its own.
+		return parse(l, name, src, opts, spelling, kept, p.Binder.needUpserts...)
+	}
 	d.Connect(r)
 	p.checkCluster()
 	p.checkDelivery()

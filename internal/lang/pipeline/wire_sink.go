@@ -62,6 +62,8 @@ func (p *Pipeline) sinkTraits() map[string]plan.SinkTraits {
 		onServer := slices.Contains([]string{"kafka", "postgres", "redis"}, s.Connector)
 		traits := plan.SinkTraits{
 			Destination: s.Destination(), Rows: p.upsertedRows(s), SharedRows: p.sharedRows(s), OnServer: onServer,
+			ImpliedUpsert: s.Changes != nil && s.Changes.Implied,
+			ByteaKey:      s.ByteaKey, ByteaHeaders: slices.ContainsFunc(s.Record.Headers, s.IsBytea),
 		}
 		if s.Table {
 			traits.TableKey = s.RemovalKey()

@@ -45,6 +45,10 @@ func (s *script) sink(root *option, g *setting.Field, q *query) {
 	if op := entry.find("changes", "op"); op != nil && op.values != nil {
 		columns = slices.Insert(columns, 0, op.values[0].Text)
 	}
+	if c := entry.find("changes"); c != nil && len(c.values) == 1 && c.values[0].Text == decl.NewValues {
+		s.Add(s.pos(c.at), "remove the option, or write changes.op = 'op'",
+			"sink %s: %s is only for YAML, because a sink in SQL gets all changes of its query", q.Name, decl.NewValues)
+	}
 	w.isTable = connectors.TraitsOf(c.Name).Rows == connectors.AsColumns
 	if w.isTable {
 		target.below(q.At, "columns").imply(columns...)

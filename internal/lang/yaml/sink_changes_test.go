@@ -59,6 +59,12 @@ func TestSinksTakeChanges(t *testing.T) {
 			`={"name":"ann","id":1}`, `={"name":"ANN","id":1} {"name":"ann"}=`, `={"name":"ANN","id":2}`,
 			`={"name":"bob","id":1}`, `{"name":"ANN"}=`,
 		},
+		"fields: [name], kafka: {topic: t, key: id}": {
+			`1={"name":"ann"}`, `1={"name":"ANN"}`, `2={"name":"ANN"}`, `1={"name":"bob"}`, `2=`,
+		},
+		"changes: new_values, fields: [name], kafka: {topic: t, key: id}": {
+			`1={"name":"ann"}`, `1={"name":"ANN"}`, `2={"name":"ANN"}`, `1={"name":"bob"}`, ``,
+		},
 		"changes: {op: op}, fields: [op, name], file: {dir: out}": {
 			`={"op":"insert","name":"ann"}`, `={"op":"delete","name":"ann"} ={"op":"insert","name":"ANN"}`,
 			`={"op":"insert","name":"ANN"}`, `={"op":"delete","name":"ANN"} ={"op":"insert","name":"bob"}`,
@@ -222,19 +228,10 @@ func TestUpsertsSurviveSharedKeys(t *testing.T) {
 	}
 }
 
-func TestSinkThatDropsDeletesWarns(t *testing.T) {
-	for sink, want := range map[string]string{
-		"kafka: {topic: t, key: id}": "set changes: upsert",
-		"file: {dir: out}":           "set changes: {op: op}",
-	} {
-		if _, warnings, err := usersTo("", sink); err != nil || len(warnings) != 1 || !strings.Contains(warnings[0], want) {
-			t.Errorf("%s: %v, warnings %q", sink, err, warnings)
-		}
-	}
-}
-
 func TestChangesMistakes(t *testing.T) {
 	for sink, want := range map[string]string{
+		"file: {dir: out}":                                                         "changes: {op: op}",
+		"kafka: {topic: t}":                                                        "add key:",
 		"changes: upsert, file: {dir: out}":                                        "cannot delete by key",
 		"changes: upsert, kafka: {topic: t}":                                       "needs a key",
 		"changes: upsert, kafka: {topic: t, key: nope}":                            "nope",
@@ -247,6 +244,66 @@ func TestChangesMistakes(t *testing.T) {
 	} {
 		if _, _, err := usersTo("", sink); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", sink, err, want)
+		}
+	}
+}
+
+func TestAKeyImpliesUpsertsIfTheStreamCanDeleteRows(t *testing.T) {
+	const counts = "{group_by: [k]}, {aggregate: {n: count()}}"
+	const join = "{join: {with: s, on: {k: k}, as: o, unbounded: true, kind: %s}}"
+	for _, c := range []struct {
+		from, steps string
+		deletes     bool
+	}{
+		{"s", "{keep: [k, n]}", false},
+		{"s", counts, false},
+		{"s", "{group_by: [k]}, {aggregate: {n: count()}, ttl: 1h}", false},
+		{"s", "{window: {tumbling: 1h}}, {group_by: [k]}, {aggregate: {n: count()}, emit: updates}", false},
+		{"s", "{window: {session: 1h}}, {group_by: [k]}, {aggregate: {n: count()}, emit: updates}", true},
+		{"s", "{top_n: {rows: 2, by: [n]}}", true},
+		{"s", fmt.Sprintf(join, "inner"), false},
+		{"s", fmt.Sprintf(join, "left"), true},
+		{"counts", "{set: {n: n + 1}}", false},
+		{"counts", "{filter: k != 'a'}", false},
+		{"counts", "{filter: n < 3}", true},
+		{"counts", "{filter: n < 3}, {repartition: global}", true},
+		{"counts", "{filter: n < 3}, {to_events: new_values}", false},
+		{"table", "{keep: [k, n]}", false},
+		{"table", counts, true},
+		{"table", "{aggregate: {n: count(), k: max(k)}}", true},
+		{"removing", "{keep: [k, n]}", true},
+		{"by_record_key", "{keep: [k, n]}", true},
+		{"[s, removing]", "{keep: [k, n]}", true},
+	} {
+		text := func(settings string) string {
+			p, err := Parse("p.yaml", fmt.Appendf(nil, `pipeline: p
+sources:
+  s: {file: {paths: [in]}, decode: json, types: {id: int, k: string, n: int, at: timestamp}, time: {field: at, lateness: 1h}}
+states:
+  table: {latest: {from: s, key: id}}
+  removing: {latest: {from: s, key: id, remove: n == 0}}
+  by_record_key: {latest: {from: s, key: string(_key)}}
+streams:
+  counts: {from: s, steps: [%s]}
+  rows: {from: %s, steps: [%s]}
+sinks:
+  out: {from: rows, %s sqlite: {path: x.db, table: t, columns: [k, n], key: k}}
+`, counts, c.from, c.steps, settings), pipeline.Options{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			pl, err := p.Plan()
+			if err != nil {
+				t.Fatal(err)
+			}
+			return pl.Text
+		}
+		stated := "changes: new_values,"
+		if c.deletes {
+			stated = "changes: upsert,"
+		}
+		if text("") != text(stated) {
+			t.Errorf("from %s, %s: the default is not %s", c.from, c.steps, stated)
 		}
 	}
 }

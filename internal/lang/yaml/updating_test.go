@@ -220,7 +220,7 @@ streams:
   g: {from: timed, steps: [{window: {count: 2}}, {aggregate: {rows: count()}}]}
 sinks:
   sorted: {from: f, file: {dir: sorted}, fields: [n]}
-  ranks: {from: b, file: {dir: ranks}, fields: [n]}
+  ranks: {from: b, changes: new_values, file: {dir: ranks}, fields: [n]}
   totals: {from: e, file: {dir: totals}, fields: [total]}
 `)
 	var got strings.Builder
@@ -254,7 +254,6 @@ g step 2 (aggregate): rows are dropped when the window's retention ends
 latest table: rows expire between batches (ttl)
 latest table: which row of a key is kept depends on the order in which rows of different partitions arrive
 f step 1 (sort) takes each update of a as a new row, so its result depends on batch boundaries
-sink ranks receives the new rows of b but not their deletes
 `
 	if got.String() != want {
 		t.Errorf("got:\n%s\nwant:\n%s", &got, want)

@@ -14,7 +14,8 @@ import (
 // InstallEvents makes e the exchange of a rel.Events that has a state.
 func InstallEvents(e *plan.Exchange, x *stages.Operator, rows state.Schema) {
 	own := upsert.Install(e, rows, upsert.Operator{
-		Forgets: x.Forgets > 0,
+		Forgets:   x.Forgets > 0,
+		UniqueFor: x.Node.(*rel.Events).UniqueFor,
 		Windows: slices.ContainsFunc(x.Producers, func(p *stages.Operator) bool {
 			a, ok := p.Node.(*rel.Aggregate)
 			return ok && a.Windows != nil

@@ -31,6 +31,8 @@ type Operator struct {
 	// Forgets drops a row without an identity once it has been emitted, and emits no retraction for it. That is how the
 	// rows of expired windows leave: see updating.Release.
 	Forgets bool
+	// UniqueFor, if set, names a sink for which two rows with an identity and the same key are an error.
+	UniqueFor string
 	// These only describe how the state grows.
 	Windows    bool // some rows are those of windows, which are not retracted when their retention ends
 	AppendOnly bool // some rows have no identity
@@ -67,7 +69,7 @@ func (greatestFirst) AppendSortKey(dst, row []byte) []byte {
 }
 
 // Key implements plan.Operator.
-func (o *Operator) Key(c *plan.KeyContext, _, old []byte, _ [][]byte) (_ []byte, keep bool, err error) {
+func (o *Operator) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byte, keep bool, err error) {
 	written, old, resends := splitResend(old)
 	if err := o.open(c.Index, old); err != nil {
 		return nil, false, err
@@ -83,6 +85,9 @@ func (o *Operator) Key(c *plan.KeyContext, _, old []byte, _ [][]byte) (_ []byte,
 		} else {
 			o.identified.Add(change.Row, change.Count())
 		}
+	}
+	if o.UniqueFor != "" && o.hasSeveralRows() {
+		return nil, false, o.repeatedKeyError(key)
 	}
 	o.val = o.identified.Save(enc.AppendBytes(o.val[:0], o.appended))
 	after, exists := o.current()

@@ -59,9 +59,10 @@ func (s newValuesStep) check(c *typeChecker, p *path) {
 
 type eventsStep struct {
 	forwardStep
-	field    string // the field that holds the operation
-	needsKey int    // see rel.Events
-	operator *rel.Events
+	field     string // the field that holds the operation
+	needsKey  int    // see rel.Events
+	uniqueFor string // see rel.Events
+	operator  *rel.Events
 }
 
 func (s *eventsStep) text() string { return pipeline.EventsText(s.field, s.by) }
@@ -69,7 +70,7 @@ func (s *eventsStep) text() string { return pipeline.EventsText(s.field, s.by) }
 func (s *eventsStep) describe(x *stages.Operator) string { return pipeline.DescribeEvents(x, s.text()) }
 
 func (s *eventsStep) newOperator(_ *typeChecker, x rel.Exchange) rel.Operator {
-	s.operator = &rel.Events{Shuffle: rel.Shuffle{Exchange: x}, NeedsKey: s.needsKey}
+	s.operator = &rel.Events{Shuffle: rel.Shuffle{Exchange: x}, NeedsKey: s.needsKey, UniqueFor: s.uniqueFor}
 	s.operator.Retained = s.ownState("events", func(st *stepDecl) bool { return st.role == roleShuffle })
 	return s.operator
 }
@@ -101,6 +102,10 @@ func changesStream(s *decl.Sink) *streamDecl {
 		set.op, set.exprs = setStep{set}, c.Hidden
 	}
 	events := add("to_events", roleShuffle)
-	events.op = &eventsStep{forwardStep: newForwardStep(events, c.Key), field: c.Op, needsKey: c.NeedsKey}
+	op := &eventsStep{forwardStep: newForwardStep(events, c.Key), field: c.Op, needsKey: c.NeedsKey}
+	if c.Implied {
+		op.uniqueFor = s.Name
+	}
+	events.op = op
 	return stream
 }
