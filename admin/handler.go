@@ -22,7 +22,8 @@ const (
 )
 
 // HandlerOptions configures [NewHandler]. With the zero value, only clients on a loopback address are served, as
-// readers. A reverse proxy on the same machine is such a client, so set Authorize or tokens if you have one.
+// readers. On Linux they must also run as root or as the program's user. A reverse proxy on the same machine can be such
+// a client, so set Authorize or tokens if you have one.
 type HandlerOptions struct {
 	// Authorize returns the role of a request, for a program that has its own authentication. If it is set, the token
 	// files and AllowHosts are not used.
@@ -30,6 +31,8 @@ type HandlerOptions struct {
 	// TokenFile holds the bearer tokens of operators and ReadTokenFile those of readers, one per line. They are reread
 	// when they change. Serve the handler over TLS if you use them on a network.
 	TokenFile, ReadTokenFile string
+	// AllowLocalUsers makes all users of the machine readers. It cannot be combined with token files.
+	AllowLocalUsers bool
 	// AllowHosts are the host names that clients with a token may use, besides localhost and IP addresses.
 	AllowHosts []string
 	// Metrics, if not nil, is served at /metrics: pass the registry of engine.Options.Registerer. The handler adds the
@@ -49,7 +52,9 @@ type Handler struct {
 //
 //	mux.Handle("/pipeline/", http.StripPrefix("/pipeline", handler))
 func NewHandler(h *engine.Handle, o HandlerOptions) (*Handler, error) {
-	access := &server.Access{TokenFile: o.TokenFile, ReadTokenFile: o.ReadTokenFile, AllowHosts: o.AllowHosts}
+	access := &server.Access{
+		TokenFile: o.TokenFile, ReadTokenFile: o.ReadTokenFile, AllowLocalUsers: o.AllowLocalUsers, AllowHosts: o.AllowHosts,
+	}
 	if o.Authorize != nil {
 		access.Authorize = func(r *http.Request) server.Role { return server.Role(o.Authorize(r)) }
 	}

@@ -37,6 +37,7 @@ secrets:
   files: []
 
 # The HTTP API and the console. While this is off they listen on loopback, which kubectl port-forward reaches.
+# A sidecar that runs as another user needs --allow-local-users in extraArgs.
 api:
   enabled: false
   # An existing Secret, and the keys in it that hold the operator's and the readers' tokens. One key may be empty.

@@ -31,11 +31,13 @@ const (
 // String returns "none", "reader" or "operator".
 func (r Role) String() string { return [...]string{"none", "reader", "operator", "socket"}[r] }
 
-// Access says who may use the HTTP listener. With the zero value, loopback clients are readers and others are refused.
-// Changes to the files take effect without a restart.
+// Access says who may use the HTTP listener. With the zero value, the loopback clients that run as root or as the
+// process's user are readers, and others are refused. Changes to the files take effect without a restart.
 type Access struct {
 	// TokenFile holds the bearer tokens of operators and ReadTokenFile those of readers, one per line.
 	TokenFile, ReadTokenFile string
+	// AllowLocalUsers makes all loopback clients readers. It excludes tokens.
+	AllowLocalUsers bool
 	// CertFile and KeyFile are PEM files that turn TLS on. With ClientCAFile, clients also need a certificate.
 	CertFile, KeyFile, ClientCAFile string
 	// TLSAtProxy declares that a proxy terminates TLS, so that plain HTTP may be served on a network.
@@ -64,6 +66,10 @@ func (a *Access) check() error {
 		return phrase.NewError(batch.Permanent, batch.CodeConfiguration, "listen",
 			errors.New("without a token, only loopback clients are served"),
 			phrase.Of("pass %s or %s", cmdline.TokenFile, cmdline.ReadTokenFile))
+	case a.AllowLocalUsers && a.hasTokens():
+		return phrase.NewError(batch.Permanent, batch.CodeConfiguration, "listen",
+			errors.New("with a token file, local users need a token too"),
+			phrase.Of("remove %s, or the token files", cmdline.AllowLocalUsers))
 	case a.Pprof && a.TokenFile == "" && a.Authorize == nil:
 		return misconfigured("profiles need an operator token", "pass --token-file with --pprof")
 	}
@@ -116,7 +122,7 @@ func (g *guard) role(r *http.Request) Role {
 	case g.Authorize != nil:
 		return min(g.Authorize(r), RoleOperator)
 	case !g.hasTokens():
-		if isLoopback(hostname(r.RemoteAddr)) {
+		if g.isLocal(r) && g.checkLocal(r) == nil {
 			return RoleReader
 		}
 		return RoleNone
@@ -138,7 +144,12 @@ func (g *guard) role(r *http.Request) Role {
 func isSafe(r *http.Request) bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }
 
 // refusal is the error for a caller whose role is below the one that a route needs.
-func (g *guard) refusal(has, needs Role) error {
+func (g *guard) refusal(r *http.Request, has, needs Role) error {
+	if has == RoleNone && g.isLocal(r) {
+		if err := g.checkLocal(r); err != nil {
+			return otherUser(err)
+		}
+	}
 	open := !g.hasTokens()
 	switch {
 	case needs == roleSocket:

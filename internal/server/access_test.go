@@ -257,6 +257,7 @@ func TestUnsafeSettingsAreRefused(t *testing.T) {
 		"needs a token":           {Listen: ":0"},
 		"needs TLS":               {Listen: ":0", Access: a},
 		"only loopback":           {Access: &Access{TLSAtProxy: true}},
+		"need a token too":        {Access: &Access{TokenFile: a.TokenFile, AllowLocalUsers: true}},
 		"go together":             {Access: &Access{CertFile: "cert.pem"}},
 		"certificates need TLS":   {Access: &Access{ClientCAFile: "ca.pem"}},
 		"not both":                {Access: &Access{CertFile: "a", KeyFile: "b", TLSAtProxy: true}},

@@ -60,6 +60,7 @@ func (s *Server) serve(l net.Listener, h http.Handler, certs *certificates) *ser
 			MaxHeaderBytes:    maxHeaderBytes,
 			HTTP2:             &http.HTTP2Config{MaxConcurrentStreams: maxStreams},
 			ConnState:         limitConnections(maxConnections),
+			ConnContext:       withUserCheck,
 			ErrorLog:          s.log.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
 		},
 		done: make(chan struct{}),

@@ -6,7 +6,8 @@ info:
     The HTTP API of one running pipeline. Everything that it returns has committed.
 
     `x-role` is the role that an operation needs: public, reader, operator, or socket (the data directory's socket
-    only). Without a configured token, loopback clients are readers. Later versions may add fields.
+    only). Without a configured token, loopback clients are readers if they run as root or as the pipeline's user.
+    Later versions may add fields.
 
     Times are RFC 3339 in UTC. Cells of rows are JSON values: integers have all their digits (they can exceed 2^53),
     decimals are strings, bytes are base64, and NaN and infinities are the strings "NaN", "+Inf" and "-Inf".

@@ -68,7 +68,7 @@ func (s *Server) servePostgres(cfg Config) error {
 		return err
 	}
 	st, g := s.backend.Status(context.Background()), s.guard
-	port := pgport.Config{Pipeline: st.Pipeline, Version: st.Version, Logger: s.log}
+	port := pgport.Config{Pipeline: st.Pipeline, Version: st.Version, AllowLocalUsers: g.AllowLocalUsers, Logger: s.log}
 	if g.hasTokens() {
 		port.Tokens = func() []string { return append(g.readers.tokens(), g.operators.tokens()...) }
 	}

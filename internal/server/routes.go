@@ -19,6 +19,9 @@ var openAPI []byte
 const contentPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; " +
 	"font-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
+// metricsRoute shows no rows, so it is open to a scraper that runs as another local user.
+const metricsRoute = "GET /metrics"
+
 // route is one operation of openapi.yaml.
 type route struct {
 	pattern string
@@ -33,7 +36,7 @@ func (s *Server) routes() []route {
 		{"GET /assets/{file...}", RoleNone, s.asset},
 		{"GET /healthz", RoleNone, s.healthz},
 		{"GET /readyz", RoleNone, s.readyz},
-		{"GET /metrics", RoleReader, s.metrics.ServeHTTP},
+		{metricsRoute, RoleReader, s.metrics.ServeHTTP},
 		{"GET /debug/pprof/{profile}", RoleOperator, s.profile},
 		{"GET /api/v1/openapi.yaml", RoleNone, serveOpenAPI},
 		{"GET /api/v1/session", RoleNone, s.session},
@@ -149,13 +152,17 @@ func (s *Server) authorized(rt route) http.HandlerFunc {
 		return rt.handle
 	}
 	return func(w http.ResponseWriter, r *http.Request) {
+		if rt.pattern == metricsRoute && s.guard.isLocal(r) {
+			rt.handle(w, r)
+			return
+		}
 		role := s.role(r)
 		if role < rt.role {
 			if role == RoleNone && s.guard.hasTokens() {
 				w.Header().Set("WWW-Authenticate", `Bearer realm="tridentd"`)
 			}
 			s.log.Debug("request refused", "route", rt.pattern, "client", r.RemoteAddr, "role", role.String())
-			s.fail(w, s.guard.refusal(role, rt.role))
+			s.fail(w, s.guard.refusal(r, role, rt.role))
 			return
 		}
 		if rt.role == RoleOperator {
@@ -180,7 +187,7 @@ const recheckEvery = time.Second
 // stillHas authenticates a running request again, and returns an error if it no longer has the role that it needs.
 func (s *Server) stillHas(r *http.Request, needs Role) error {
 	if role := s.role(r); role < needs {
-		return s.guard.refusal(role, needs)
+		return s.guard.refusal(r, role, needs)
 	}
 	return nil
 }

@@ -56,8 +56,9 @@ var (
 	To         = Flag{name: "--to", field: "ResetOptions.To"}
 	Topic      = Flag{name: "--topic", field: "ResetOptions.Topic"}
 
-	TokenFile     = Flag{name: "--token-file", field: "HandlerOptions.TokenFile"}
-	ReadTokenFile = Flag{name: "--read-token-file", field: "HandlerOptions.ReadTokenFile"}
+	TokenFile       = Flag{name: "--token-file", field: "HandlerOptions.TokenFile"}
+	ReadTokenFile   = Flag{name: "--read-token-file", field: "HandlerOptions.ReadTokenFile"}
+	AllowLocalUsers = Flag{name: "--allow-local-users", field: "HandlerOptions.AllowLocalUsers"}
 )
 
 // Set gives the flag a value.

@@ -32,6 +32,8 @@ type Config struct {
 	Version  string // the version of tridentd
 	// Tokens returns the passwords that are valid now. If it is nil, loopback clients need none and others are refused.
 	Tokens func() []string
+	// AllowLocalUsers admits all loopback clients if there are no tokens. Otherwise they must run as root or as our user.
+	AllowLocalUsers bool
 	// TLS returns the current configuration. If it is set, clients must use TLS.
 	TLS    func() *tls.Config
 	Logger hclog.Logger

@@ -25,6 +25,8 @@ func (f *listenFlags) add(cmd *cobra.Command) {
 		"a token and TLS (default "+server.DefaultPostgresListen+", or the next free port; off with --listen)")
 	flags.StringVar(&a.TokenFile, "token-file", "", "file with the tokens of operators, one per line")
 	flags.StringVar(&a.ReadTokenFile, "read-token-file", "", "file with the tokens of readers, one per line")
+	flags.BoolVar(&a.AllowLocalUsers, "allow-local-users", false,
+		"without a token, let all users of this machine read, and not only you and root")
 	flags.StringVar(&a.CertFile, "tls-cert", "", "PEM file with the server's certificate chain")
 	flags.StringVar(&a.KeyFile, "tls-key", "", "PEM file with the certificate's key")
 	flags.StringVar(&a.ClientCAFile, "tls-client-ca", "", "also require a client certificate from a CA in this PEM file")

@@ -18,6 +18,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/tridentd/tridentd/internal/base/delay"
+	"github.com/tridentd/tridentd/internal/base/localuser"
 	"github.com/tridentd/tridentd/internal/base/pgerror"
 )
 
@@ -192,11 +193,7 @@ func (s *session) authenticate() error {
 	client, _ := netip.ParseAddrPort(s.activity.Address) // an address that is not IP is not local
 	address := client.Addr().Unmap()
 	if srv.cfg.Tokens == nil {
-		if !address.IsLoopback() {
-			return failure(pgerror.InvalidAuthorization, "without a token, only loopback clients are served").
-				withHint("start the daemon with --read-token-file")
-		}
-		return nil
+		return s.checkLocal(client)
 	}
 	exchange, err := s.scramExchange()
 	if err != nil {
@@ -218,6 +215,24 @@ func (s *session) authenticate() error {
 	}
 	s.token = token
 	s.send(&pgproto3.AuthenticationSASLFinal{Data: signature})
+	return nil
+}
+
+// checkLocal decides about a client if there are no tokens.
+func (s *session) checkLocal(client netip.AddrPort) error {
+	if !client.Addr().Unmap().IsLoopback() {
+		return failure(pgerror.InvalidAuthorization, "without a token, only loopback clients are served").
+			withHint("start the daemon with --read-token-file")
+	}
+	if s.server.cfg.AllowLocalUsers {
+		return nil
+	}
+	own, _ := netip.ParseAddrPort(s.raw.LocalAddr().String()) // no socket has an invalid address, so that is refused
+	if err := localuser.Check(client, own); err != nil {
+		// The remedy is part of the message, because many drivers do not show the hint of a failed login.
+		return failure(pgerror.InvalidAuthorization, "%v; run the client as the pipeline's user, or start the daemon with "+
+			"--read-token-file to require a token, or with --allow-local-users to admit all users of this machine", err)
+	}
 	return nil
 }
 

@@ -106,7 +106,8 @@ func (w *world) serve(change func(*limits)) *server {
 	if change != nil {
 		change(&l)
 	}
-	s := newServer(pgport.Config{Pipeline: "shop", Version: "test", Logger: hclog.NewNullLogger()}, w.backend, l)
+	// A scriptedConn has no socket, and so no user.
+	s := newServer(pgport.Config{Pipeline: "shop", Version: "test", AllowLocalUsers: true, Logger: hclog.NewNullLogger()}, w.backend, l)
 	s.start(must(net.Listen("tcp", "127.0.0.1:0")))
 	w.Cleanup(func() {
 		s.Close()

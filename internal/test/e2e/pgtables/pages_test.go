@@ -70,7 +70,7 @@ type pageTerminal struct {
 }
 
 var (
-	backgroundRun = regexp.MustCompile(`^tridentd run (\S+)(?: 2> \S+)? &$`)
+	backgroundRun = regexp.MustCompile(`^tridentd run (\S+)((?: --\S+)*)(?: 2> \S+)? &$`)
 	servedPort    = regexp.MustCompile(`serving PostgreSQL's clients.*address=127\.0\.0\.1:(\d+)\s`)
 )
 
@@ -78,7 +78,7 @@ var (
 func (p *pageTerminal) run(command string) string {
 	p.T.Helper()
 	if m := backgroundRun.FindStringSubmatch(command); m != nil {
-		p.start(m[1])
+		p.start(m[1], m[2])
 		return ""
 	}
 	const defaultPort = "8543"
@@ -89,10 +89,10 @@ func (p *pageTerminal) run(command string) string {
 }
 
 // start runs a pipeline until the test ends, and waits until it is ready.
-func (p *pageTerminal) start(file string) {
+func (p *pageTerminal) start(file, flags string) {
 	p.T.Helper()
 	var log e2e.LockedBuffer
-	cmd := p.ShellCommand("exec tridentd run "+file+" "+e2e.AnyPostgresPort, p.env)
+	cmd := p.ShellCommand("exec tridentd run "+file+flags+" "+e2e.AnyPostgresPort, p.env)
 	cmd.Stderr = &log
 	if err := cmd.Start(); err != nil {
 		p.T.Fatal(err)

@@ -126,7 +126,7 @@ func TestPostgresLooksUpTheRowsOfAForeignTable(t *testing.T) {
 	r.Declare("", []string{e2e.OrdersTable}, "listed", "SELECT * FROM orders")
 	r.Add("CREATE INDEX ON listed (customer);")
 	r.CatchesUp()
-	r.Start(e2e.AnyPostgresPort)
+	r.Start(e2e.AnyPostgresPort, "--allow-local-users") // the database may run as another user
 	ours := r.Job.Session()
 	r.Lacks(rowsOrCode(t, ours, "EXPLAIN (COSTS OFF) TABLE listed"), "cost=")
 	host, port, _ := strings.Cut(ours.PgConn().Conn().RemoteAddr().String(), ":")
