@@ -121,7 +121,7 @@ func syncDir(fsys vfs.FS, dir string) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
-// makeDir durably creates dir and any missing parents.
+// makeDir durably creates dir and any missing parents. It closes dir to other users.
 func makeDir(fsys vfs.FS, dir string) error {
 	var missing []string
 	for d := dir; ; d = fsys.PathDir(d) {
@@ -133,6 +133,7 @@ func makeDir(fsys vfs.FS, dir string) error {
 	if err := fsys.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
+	closeToOthers(fsys, dir)
 	for _, d := range slices.Backward(missing) {
 		if err := syncDir(fsys, fsys.PathDir(d)); err != nil {
 			return err

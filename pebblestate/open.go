@@ -162,6 +162,7 @@ func create(o *Options, fill func(*pebble.DB) (format, error)) error {
 	if err := o.FS.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
+	closeToOthers(o.FS, o.Dir)
 	if err := syncDir(o.FS, o.Dir); err != nil {
 		return err
 	}
@@ -262,6 +263,7 @@ func (db *DB) open(ctx context.Context) error {
 	if err := db.pebble.Close(); err != nil {
 		return openError(db.pebbleDir(), o.FS, err)
 	}
+	closeToOthers(o.FS, o.Dir)
 	if err := writeOwner(o); err != nil {
 		return openError(o.Dir, o.FS, err)
 	}

@@ -41,10 +41,11 @@ type objects struct {
 	bucket bucket.Bucket
 	prefix string // ends with a slash
 	wait   time.Duration
+	dir    string // the directory of the prefix, if the bucket is on a local disk
 }
 
 func newObjects(b bucket.Bucket, prefix, pipeline string) *objects {
-	return &objects{b, strings.TrimPrefix(path.Join(prefix, pipeline)+"/", "/"), firstWait}
+	return &objects{bucket: b, prefix: strings.TrimPrefix(path.Join(prefix, pipeline)+"/", "/"), wait: firstWait}
 }
 
 func (o *objects) key(name, file string) string { return o.prefix + name + "/" + file }
@@ -73,6 +74,11 @@ func retry[T any](ctx context.Context, wait time.Duration, f func() (T, error)) 
 }
 
 func (o *objects) put(ctx context.Context, info Info, dir string) error {
+	if o.dir != "" { // the bucket would create it with the mode of a sink's output
+		if err := makeDir(o.dir); err != nil {
+			return err
+		}
+	}
 	b := make([]byte, 4)
 	if _, err := rand.Read(b); err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/platform"
+	"github.com/tridentd/tridentd/internal/base/private"
 )
 
 // copyFiles copies the store files that info lists to a new directory and verifies them, so that a store that is
@@ -65,7 +66,8 @@ func syncTree(dir string) error {
 	})
 }
 
-// makeDir creates a directory and its missing parents, and syncs their directory entries.
+// makeDir creates a directory and its missing parents, and syncs their directory entries. It closes the directory to
+// other users.
 func makeDir(dir string) error {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -81,6 +83,7 @@ func makeDir(dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
+	private.Close(dir)
 	for _, parent := range slices.Backward(made) {
 		if err := platform.SyncDir(parent); err != nil {
 			return err

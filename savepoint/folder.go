@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/platform"
+	"github.com/tridentd/tridentd/internal/base/private"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 )
 
@@ -48,7 +49,11 @@ func (f folder) put(ctx context.Context, info Info, from string) (err error) {
 			err = errors.Join(err, discard())
 		}
 	}()
-	if err := os.Chmod(dir, 0o755); err != nil {
+	parent, err := os.Stat(f.dir)
+	if err != nil {
+		return err
+	}
+	if err := os.Chmod(dir, private.Mode(parent.Mode().Perm())); err != nil { // a group that may read the others may read it
 		return err
 	}
 	info.Store = ""

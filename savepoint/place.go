@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/url"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"time"
 
@@ -13,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/bucket"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/private"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/pebblestate"
 )
@@ -60,16 +63,35 @@ func In(b bucket.Bucket, prefix, pipeline string) Place {
 }
 
 // Open returns the location named by a directory path or a bucket URL, such as s3://name/prefix?region=eu-west-1. The
-// URL's path is the prefix. It fails if the bucket does not exist or denies access.
+// URL's path is the prefix. It fails if the bucket does not exist or denies access. It closes a directory
+// of savepoints to the other users of the machine.
 func Open(ctx context.Context, where, pipeline string) (Place, error) {
 	if !bucket.IsURL(where) {
+		private.Close(folderOf(where, pipeline).dir)
 		return At(where, pipeline), checkOutsideStore(where)
 	}
 	b, prefix, err := bucket.Open(ctx, where)
 	if err != nil {
 		return Place{}, err
 	}
-	return In(b, prefix, pipeline), nil
+	o := newObjects(b, prefix, pipeline)
+	if root := directoryOf(where); root != "" {
+		o.dir = folderOf(root, pipeline).dir
+		private.Close(o.dir)
+	}
+	return Place{pipeline, o}, nil
+}
+
+// directoryOf returns the directory of a file:// URL. It returns "" for other URLs, and for one that sets its own mode.
+func directoryOf(where string) string {
+	u, err := url.Parse(where)
+	if err != nil || u.Scheme != "file" || u.Query().Has("dir_file_mode") || runtime.GOOS == "windows" {
+		return ""
+	}
+	if u.Host == "." {
+		return "." + u.Path
+	}
+	return u.Path
 }
 
 // checkOutsideStore rejects a directory inside a store's directory, where the savepoints would be lost with the store.

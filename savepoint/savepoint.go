@@ -461,7 +461,7 @@ func (p Place) fetch(ctx context.Context, info Info, dir string) error {
 	if err := p.checkFileList(ctx, info); err != nil {
 		return err
 	}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if err := makeDir(dir); err != nil {
 		return err
 	}
 	return p.each(ctx, info, func(ctx context.Context, f File) error {

@@ -262,7 +262,7 @@ func savepointExport(a *app) *cobra.Command {
 // exportSavepoint writes an archive under a temporary name and renames it when it is complete.
 func exportSavepoint(ctx context.Context, stderr io.Writer, place savepoint.Place, name, to string) (err error) {
 	tmp := to + ".partial"
-	out, err := os.Create(tmp)
+	out, err := os.OpenFile(tmp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return cmdline.UsageError(err)
 	}

@@ -92,6 +92,7 @@ func (s *Store) openWith(
 	if s.tune != nil {
 		s.tune(&o)
 	}
+	closeCopies(o.Dir, o.Pipeline)
 	return open(ctx, o)
 }
 
