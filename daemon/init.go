@@ -65,7 +65,7 @@ func initCommand() *cobra.Command {
 	flags.Lookup("views").NoOptDefVal = allViews
 	flags.BoolVar(&f.follow, "follow", false, "with --views, write a short file that takes the views from the database as they change")
 	flags.BoolVar(&f.ignoreRowSecurity, "ignore-row-security", false,
-		"also bring the views that row-level security restricts, and accept that readers see all rows of them and their tables")
+		"also bring the tables and views that row-level security restricts, and accept that readers see all their rows")
 	flags.DurationVar(&f.timeout, "timeout", 30*time.Second, "how long to wait for the servers")
 	return cmd
 }

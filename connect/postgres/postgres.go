@@ -46,8 +46,11 @@ type Database struct {
 	// default is five seconds.
 	CheckEvery time.Duration
 	// IgnoreRowSecurity acknowledges that the pipeline's readers see all rows of tables with row-level security. By
-	// default the run warns of each such table. To acknowledge only some, take them from a copy of the Database.
+	// default such a table is refused. To acknowledge only some, take them from a copy of the Database.
 	IgnoreRowSecurity bool
+	// CompareAsText accepts that the pipeline compares the exact texts of columns for which the database ignores
+	// differences, as for citext or a nondeterministic collation. By default a table with such a field is refused.
+	CompareAsText bool
 }
 
 // Table returns the source of a table, such as orders or sales.orders. Names are case-sensitive, and the default schema
@@ -56,6 +59,7 @@ func (d Database) Table(name string) emitter.Source {
 	db := pgsource.Database{
 		URL: d.URL, PasswordFile: d.PasswordFile, Connection: d.Connection, Publication: d.Publication,
 		Resync: d.ResyncOnGap, Poll: d.CheckEvery, Follow: d.FollowSchema, IgnoreRowSecurity: d.IgnoreRowSecurity,
+		CompareAsText: d.CompareAsText,
 	}
 	return table{db.Source(name)}
 }
@@ -72,7 +76,9 @@ func (table) TypeOf(column state.Column) receiver.Declared {
 func (t table) Declaration(source string) receiver.Table {
 	server, _ := t.Received()
 	db := server.(pgsource.Database)
-	return receiver.Table{Source: source, Follows: db.Follow, IgnoresRowSecurity: db.IgnoreRowSecurity}
+	return receiver.Table{
+		Source: source, Follows: db.Follow, IgnoresRowSecurity: db.IgnoreRowSecurity, ComparesAsText: db.CompareAsText,
+	}
 }
 
 // IsWrittenAt reports whether a sink with the given URL and table name writes to this table.

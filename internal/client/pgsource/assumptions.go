@@ -10,9 +10,9 @@ import (
 )
 
 // A query can depend on what a table does not have: further columns or another order of them if it reads whole rows,
-// inheritance children if it does not say ONLY, and other names or types for the fields of a composite type. An
-// assumption that ceases to be true is a fault. One that has never been true gets only a warning, because a file may
-// differ from its database on purpose, unless the file says that it is complete.
+// inheritance children if it does not say ONLY, and other names or types for the fields of a composite type. A false
+// assumption is a fault. A file that differs from its database on purpose says that it is not complete, and then gets only
+// a warning for an assumption that has never been true.
 
 // The names of the assumptions in state.Assumed.
 const (
@@ -142,18 +142,19 @@ func (s *state) hasHeld(t receiver.Table, a assumption) bool {
 // enforces reports whether it is a fault if an assumption is false.
 func (s *state) enforces(t receiver.Table, a assumption) bool { return t.Complete || s.hasHeld(t, a) }
 
-// checkTable is the function of that name, and also checks the assumptions. r and p may be nil.
-func (s *state) checkTable(t receiver.Table, r *relation, p *publication, version int, needsCopy bool) *tableCheck {
-	c := checkTable(t, r, p, version, needsCopy)
-	if c.faults != nil {
-		return c
-	}
+// brokenAssumptions describes the assumptions that are false and enforced.
+func (s *state) brokenAssumptions(t receiver.Table, r *relation) (all []warning) {
 	for _, a := range assumptionsOf(t, r) {
-		if a.broken != nil && s.enforces(t, a) {
-			c.refuse(a.broken.remedy.String(), "%s", a.broken.text)
+		if a.broken == nil || !s.enforces(t, a) {
+			continue
 		}
+		w := *a.broken
+		if !s.hasHeld(t, a) {
+			w.remedy = phrase.Of("%s; to keep these rows, set complete to false for the table", w.remedy)
+		}
+		all = append(all, w)
 	}
-	return c
+	return all
 }
 
 // assumptionWarnings describes the other assumptions that are false.

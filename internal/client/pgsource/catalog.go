@@ -122,6 +122,8 @@ type relation struct {
 	// computes, or the reverse.
 	Ordinary []string            `json:"ordinary,omitempty"`
 	Switches []receiver.Adoption `json:"-"`
+	// Unsettled has the differences in settings and collations that affect its readers: see comparisons.markTables.
+	Unsettled []warning `json:"-"`
 
 	// These are empty without follow_schema. Unusable says why columns are not in Columns and Types: see setAside.
 	Unusable  map[string]string   `json:"-"`

@@ -135,6 +135,9 @@ func (x *examination) run(ctx context.Context) (err error) {
 	x.fail(x.checkResources(ctx, cat))
 	x.fail(x.checkPublication(ctx, cat))
 	x.fail(x.checkGuard(ctx, cat))
+	compared, err := x.db.compareSettings(ctx, x.control, x.tables, cat)
+	x.fail(err)
+	compared.markTables(x.tables, cat)
 	for i, t := range x.tables {
 		x.fail(x.checkTable(ctx, t, cat.Tables[i], cat.Publication))
 	}
@@ -143,16 +146,13 @@ func (x *examination) run(ctx context.Context) (err error) {
 	for _, w := range filterWarnings(cat, x.control.version, nil) {
 		x.warn(batch.CodeConfiguration, w.remedy.Spell(x.speller), "%s", w.text)
 	}
-	found, err := x.db.compareLocale(ctx, x.control, x.tables, cat)
-	x.fail(err)
-	for _, w := range found.warnings {
+	for _, w := range compared.locale.warnings {
 		x.warn(batch.CodeConfiguration, w.remedy.Spell(x.speller), "%s", w.text)
 	}
-	found, err = compareCollations(ctx, x.control, x.tables, cat)
-	for _, w := range found.warnings {
+	for _, w := range compared.collations.warnings {
 		x.warn(doctor.CodeCollation, w.remedy.Spell(x.speller), "%s", w.text)
 	}
-	return err
+	return nil
 }
 
 // suggestStoringLess mentions store = 'used' if only some of the tables have views.
@@ -341,7 +341,7 @@ func (x *examination) checkTable(ctx context.Context, t receiver.Table, r *relat
 	subject, needsCopy := "table "+t.Source, x.needsCopy(t, r)
 	faults := x.state.checkTable(t, r, p, x.control.version, needsCopy).faults
 	for _, err := range faults {
-		f := doctor.Of(subject, err)
+		f := doctor.Of(subject, x.speller.Error(err))
 		if t.Follows && t.Unread { // only ad hoc reads of it fail
 			f.Level = doctor.Warn
 		}

@@ -3,6 +3,7 @@ package pgsource
 import (
 	"cmp"
 	"context"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/client/receiver"
 )
@@ -33,4 +34,43 @@ func (d Database) CheckTables(ctx context.Context, tables []receiver.Table, save
 		return together(faults)
 	}
 	return x.checkPublication(ctx, cat)
+}
+
+// CheckQueries implements receiver.Inspector.
+func (d Database) CheckQueries(ctx context.Context, tables []receiver.Table, saved receiver.Saved) error {
+	const patience = 5 * time.Second
+	if d.Follow { // a difference suspends its tables, and must not keep other changes from being applied
+		return nil
+	}
+	s, err := stateOf(saved)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	faults, _ := d.findUnsettled(ctx, &s, tables) // the next session repeats the check
+	return together(faults)
+}
+
+func (d Database) findUnsettled(ctx context.Context, s *state, tables []receiver.Table) (faults []error, _ error) {
+	c, err := d.connect(ctx, forQueries)
+	if err != nil {
+		return nil, err
+	}
+	defer c.close()
+	cat, err := readCatalog(ctx, c, cmp.Or(d.Publication, s.Slot), tables)
+	if err != nil {
+		return nil, err
+	}
+	compared, err := d.compareSettings(ctx, c, tables, cat)
+	if err != nil {
+		return nil, err
+	}
+	compared.markTables(tables, cat)
+	for i, t := range tables {
+		if r := cat.Tables[i]; r != nil {
+			faults = append(faults, s.unsettled(t, r)...)
+		}
+	}
+	return faults, nil
 }

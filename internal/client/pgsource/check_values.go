@@ -23,9 +23,6 @@ func (x *examination) checkValues(ctx context.Context, subject string, t receive
 	for _, w := range typeWarnings(t, r) {
 		warn(batch.CodeBadRecord, w.text, w.remedy.Spell(x.speller))
 	}
-	for _, w := range meaningWarnings(t, r) {
-		warn(doctor.CodeCollation, w.text, w.remedy.Spell(x.speller))
-	}
 	for _, w := range lossWarnings(t, r.Unusable) {
 		warn(batch.CodeColumnMissing, w.text, w.remedy.Spell(x.speller))
 	}

@@ -128,13 +128,15 @@ func (s *Schema) describeCollations(ctx context.Context, c *conn, described []*S
 	s.OrderDiffers = !all[0].agrees(s.Collation)
 	for _, l := range all {
 		if l.Name != defaultCollation {
-			described[l.Table].Columns[slices.Index(tables[l.Table].Columns, l.Column)].Collation = l.nearest()
+			column := &described[l.Table].Columns[slices.Index(tables[l.Table].Columns, l.Column)]
+			column.Collation = l.nearest()
+			column.Nondeterministic = !l.Deterministic
 		}
 	}
 	return nil
 }
 
-// warning is something that the user should know, and that stops nothing.
+// warning is a problem with its remedy. It stops nothing, unless it is made a fault.
 type warning struct {
 	text   string
 	remedy phrase.Phrase
@@ -155,10 +157,7 @@ func compareCollations(ctx context.Context, c *conn, tables []receiver.Table, ca
 	for _, l := range collations {
 		owner, queries := l.affects(tables)
 		if !l.Deterministic {
-			found.warnings = append(found.warnings, warning{
-				text:   fmt.Sprintf("%s has the collation %s, under which different texts can be equal, and in the pipeline they are not", owner, l.Label),
-				remedy: phrase.Plain("compare and group by a normalized form, such as lower(" + l.Column + ")"),
-			})
+			found.addEqualTexts(l, owner, tables[l.Table])
 		}
 		declared := tables[max(l.Table, 0)].Collations
 		if declared == nil {
@@ -175,14 +174,54 @@ func compareCollations(ctx context.Context, c *conn, tables []receiver.Table, ca
 		if name != collation.C { // which the file has chosen for its readers
 			queries = append(slices.Clip(queries), "ad hoc queries")
 		}
-		if len(queries) > 0 {
-			w := l.orderWarning(owner, name, queries)
-			w.affectsNoView = affectsNoView
+		w := l.orderWarning(owner, name, queries)
+		w.affectsNoView = affectsNoView
+		switch {
+		case len(queries) == 0:
+		case !affectsNoView && l.Table < 0 && name == "":
+			w.remedy = phrase.Of("%s, or 'C' to keep these rows", w.remedy)
+			found.refuse(w, tables, func(t receiver.Table) []string { return t.OrderedBy })
+		case !affectsNoView && l.isUndeclared(tables):
+			found.refuseTable(w, tables[l.Table])
+		default:
 			found.warnings = append(found.warnings, w)
 		}
 	}
 	err = found.addColumnCases(ctx, c, tables, collations[1:])
 	return found, err
+}
+
+// isUndeclared reports whether l is that of a column which queries read, and whose declaration lacks its COLLATE.
+func (l usedCollation) isUndeclared(tables []receiver.Table) bool {
+	if l.Name == defaultCollation {
+		return false
+	}
+	t := tables[l.Table]
+	return t.Collations.Columns[l.Column] == "" && l.nearest() != t.Collations.Default && slices.Contains(t.ReadColumns, l.Column)
+}
+
+// addEqualTexts adds a column whose collation is not deterministic. The pipeline has no such collation.
+func (found *comparison) addEqualTexts(l usedCollation, owner string, t receiver.Table) {
+	w := warning{
+		text: fmt.Sprintf("%s has the collation %s, under which different texts can be equal, and in the pipeline they are not",
+			owner, l.Label),
+		remedy: phrase.Of("compare and group by a normalized form, such as lower(%s); %s", l.Column, acceptText),
+	}
+	compares := func(use receiver.TextUse) bool {
+		return use.Column == l.Column && (use.Operation == receiver.Equality || use.Operation == receiver.Search)
+	}
+	switch i := slices.IndexFunc(t.TextUses, compares); {
+	case t.ComparesAsText:
+	case i >= 0:
+		w.text += ", which matters to " + t.TextUses[i].Query
+		found.refuseTable(w, t)
+	case !t.Types[l.Column].InSQL: // the uses are not known
+		w.remedy = phrase.Of("leave the column out if you do not need it; %s", acceptText)
+		found.refuseTable(w, t)
+	default:
+		w.affectsNoView = true
+		found.warnings = append(found.warnings, w)
+	}
 }
 
 // orderWarning says that the pipeline has another order. name is its collation, and is empty without SET lc_collate.

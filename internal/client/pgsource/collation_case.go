@@ -34,12 +34,15 @@ func (found *comparison) addColumnCases(ctx context.Context, c *conn, tables []r
 		if rules == declaredCaseRules(t, own) {
 			continue
 		}
-		var queries string
-		if slices.Contains(t.ReadColumns, l.Column) {
-			queries = strings.Join(t.Locale.CaseUsers, ", ")
+		readers := func(t receiver.Table) []string {
+			if !slices.Contains(t.ReadColumns, l.Column) {
+				return nil
+			}
+			return t.Locale.CaseUsers
 		}
 		cause := fmt.Sprintf("column %s of %s has the collation %s, and other case rules in the pipeline", l.Column, t.Name, l.Label)
-		found.add(receiver.Difference{Cause: cause, Remedy: l.caseRemedy(t, rules), Source: t.Source, Column: l.Column}, queries)
+		d := receiver.Difference{Cause: cause, Remedy: l.caseRemedy(t, rules), Source: t.Source, Column: l.Column}
+		found.add(d, own != "", []receiver.Table{t}, readers)
 	}
 	return nil
 }

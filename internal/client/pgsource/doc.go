@@ -7,7 +7,7 @@
 //   - review.go checks the definitions of the tables, which catalog.go reads. faults.go says whether they can be
 //     published and read, and gaps.go whether something has changed their rows without sending changes. Where only the
 //     stream can tell, suspicions.go waits for it. types.go and meaning.go compare the declared types with the
-//     database's.
+//     database's. differences.go refuses what would give readers other rows than the database does.
 //   - slot.go and publication.go create what is missing. The store records their name first.
 //   - load.go copies the tables that need it, from the snapshot of a temporary slot. copy.go reads the rows of one,
 //     in the pieces of copy_pieces.go, and gives way to DDL.

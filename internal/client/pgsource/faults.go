@@ -37,6 +37,8 @@ type tableCheck struct {
 	faults   []error
 	// gap is set if a fault lets changes get lost or be misread. Removing the fault does not bring those back.
 	gap gap
+	// onlyDiffers says that the table can be read, and that any faults are those of state.unsettled.
+	onlyDiffers bool
 }
 
 func (c *tableCheck) add(code batch.Code, remedy, format string, args ...any) {

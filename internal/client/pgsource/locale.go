@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/collation"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/client/receiver"
@@ -95,7 +96,9 @@ func (d Database) compareLocale(ctx context.Context, c *conn, tables []receiver.
 		return found, nil
 	}
 	settings := sync.OnceValues(func() (SessionSettings, error) { return d.readSessionSettings(ctx) })
-	found.warnings = zoneWarnings(tables, settings)
+	if err := found.addZone(tables, settings); err != nil {
+		return found, err
+	}
 	if err := found.addStyles(ctx, c, tables, cat, settings); err != nil {
 		return found, err
 	}
@@ -105,7 +108,7 @@ func (d Database) compareLocale(ctx context.Context, c *conn, tables []receiver.
 }
 
 func icuWarnings(tables []receiver.Table) []warning {
-	queries := listQueries(tables, func(l *receiver.Locale) []string { return l.Approximate })
+	queries := listQueries(tables, func(t receiver.Table) []string { return t.Locale.Approximate })
 	if queries == "" {
 		return nil
 	}
@@ -116,29 +119,36 @@ func icuWarnings(tables []receiver.Table) []warning {
 	}}
 }
 
-func zoneWarnings(tables []receiver.Table, readSettings func() (SessionSettings, error)) []warning {
+func (found *comparison) addZone(tables []receiver.Table, readSettings func() (SessionSettings, error)) error {
 	if tables[0].Locale.SetsZone {
 		return nil
 	}
-	queries := listQueries(tables, func(l *receiver.Locale) []string { return l.ZoneReaders() })
+	readers := func(t receiver.Table) []string { return t.Locale.ZoneReaders() }
+	queries := listQueries(tables, readers)
 	if queries == "" {
 		return nil
 	}
 	settings, err := readSettings()
-	switch {
-	case err != nil: // the user may be allowed no further connection, which must not stop the run
-		return []warning{{
-			text:   fmt.Sprintf("the pipeline computes %s in UTC, and cannot read the database's time zone: %v", queries, err),
-			remedy: phrase.Plain("SET timezone to the zone that you mean"),
-		}}
-	case settings.isUTC:
+	if err != nil {
+		return unreadSetting("timezone", queries, err)
+	}
+	if settings.isUTC {
 		return nil
 	}
-	return []warning{{
+	found.refuse(warning{
 		text: fmt.Sprintf("the database has the time zone %s, and the pipeline UTC, so the rows of %s can differ from "+
 			"the database's", settings.TimeZone, queries),
 		remedy: phrase.Plain("write SET timezone = " + sqldb.Literal(settings.TimeZone) + ", or 'UTC' to keep these rows"),
-	}}
+	}, tables, readers)
+	return nil
+}
+
+// unreadSetting is the error for a setting that some queries depend on, and that readSessionSettings has failed to read.
+// The user has logged in before, so the usual cause is a lack of free connections.
+func unreadSetting(setting, queries string, cause error) error {
+	return batch.NewError(batch.Transient, batch.CodeUnavailable, "postgres",
+		fmt.Errorf("the rows of %s depend on the database's %s, which cannot be read: %w", queries, setting, cause),
+		"allow the user one more connection, or SET "+setting+" in the file")
 }
 
 func (found *comparison) addDefaultCase(ctx context.Context, c *conn, tables []receiver.Table) error {
@@ -147,8 +157,9 @@ func (found *comparison) addDefaultCase(ctx context.Context, c *conn, tables []r
 		return err
 	}
 	if cause, remedy := rules.differenceFrom(tables[0].Locale, tables[0].Collations.Default); cause != "" {
-		queries := listQueries(tables, func(l *receiver.Locale) []string { return l.CaseReaders() })
-		found.add(receiver.Difference{Cause: cause, Remedy: remedy}, queries)
+		isStated := tables[0].Locale.SetsCtype && tables[0].Collations.Default != "" // both decide the case rules
+		readers := func(t receiver.Table) []string { return t.Locale.CaseReaders() }
+		found.add(receiver.Difference{Cause: cause, Remedy: remedy}, isStated, tables, readers)
 	}
 	return nil
 }
@@ -179,10 +190,10 @@ func (r CaseRules) differenceFrom(file *receiver.Locale, collate string) (differ
 }
 
 // listQueries lists the queries that readers returns for any of some tables.
-func listQueries(tables []receiver.Table, readers func(*receiver.Locale) []string) string {
+func listQueries(tables []receiver.Table, readers func(receiver.Table) []string) string {
 	var all []string
 	for _, t := range tables {
-		all = append(all, readers(t.Locale)...)
+		all = append(all, readers(t)...)
 	}
 	slices.Sort(all)
 	return strings.Join(slices.Compact(all), ", ")

@@ -18,7 +18,7 @@ var operationNames = map[receiver.Operation]string{
 }
 
 var (
-	// likeText are the types that behave as their text does. riskOf covers the spaces of a bpchar.
+	// likeText are the types that behave as their text does. A bpchar does only in searches.
 	likeText = []string{"text", "varchar", "bpchar", "name", "uuid", "bytea", "macaddr", "macaddr8", "time"}
 	// spelledOneWay are further types whose values are equal exactly if their texts are.
 	spelledOneWay = []string{
@@ -33,11 +33,12 @@ var (
 
 // differsFromText reports whether an operation on values of the type can give another result than on their texts.
 func (t columnType) differsFromText(op receiver.Operation) bool {
+	ignoresPadding := t.Kind == "bpchar"
 	switch op {
 	case receiver.Equality:
-		return !t.IsEnum && !slices.Contains(likeText, t.Kind) && !slices.Contains(spelledOneWay, t.Kind)
+		return ignoresPadding || !t.IsEnum && !slices.Contains(likeText, t.Kind) && !slices.Contains(spelledOneWay, t.Kind)
 	case receiver.Order:
-		return t.Arrays > 0 || !slices.Contains(likeText, t.Kind)
+		return ignoresPadding || t.Arrays > 0 || !slices.Contains(likeText, t.Kind)
 	case receiver.NullTest: // it tests the attributes
 		return t.IsComposite && t.Arrays == 0
 	case receiver.Search:
@@ -48,26 +49,33 @@ func (t columnType) differsFromText(op receiver.Operation) bool {
 	return false
 }
 
-// meaningWarnings describes the columns that are carried as text, and for which that changes what a query means.
-func meaningWarnings(t receiver.Table, r *relation) (all []warning) {
+var acceptText = phrase.Of("to use the exact text, %s", setOption("compare_as_text", "CompareAsText"))
+
+// otherMeanings describes the columns that are carried as text, and for which that changes what a query means.
+func otherMeanings(t receiver.Table, r *relation) (all []warning) {
+	if t.ComparesAsText {
+		return nil
+	}
 	for _, name := range t.Columns {
-		declared, is := t.Types[name], r.Types[name]
+		declared := t.Types[name]
+		is, exists := r.Types[name]
 		effect := differingUses(t.TextUses, name, declared, is)
-		remedy := "to ignore case, compare lower(" + name + "); if the exact text is meant, declare the column with the " +
-			"database's type, and cast it to text"
+		remedy := "declare it with the database's type, or store what these queries need in a column of its own"
 		switch {
+		case !exists:
+			continue
 		case !declared.InSQL && is.differsFromText(receiver.Search): // the uses are not known
 			effect = "comparing, grouping and searching it"
-			remedy = "use a normalized form there, such as its lower case"
+			remedy = "leave the column out if you do not need it"
 		case effect == "":
 			continue
-		case !is.IsText:
-			remedy = "declare it with the database's type, or store what these queries need in a column of its own"
+		case is.IsText:
+			remedy = "declare it as " + is.Name
 		}
 		all = append(all, warning{
 			text: fmt.Sprintf("column %s of %s is %s in the database, and the pipeline has only its text, so results can "+
 				"differ from the database's for %s", name, t.Name, is.Name, effect),
-			remedy: phrase.Plain(remedy),
+			remedy: phrase.Of("%s; %s", remedy, acceptText),
 		})
 	}
 	return all

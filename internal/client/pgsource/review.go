@@ -25,6 +25,10 @@ func (s *session) review(ctx context.Context) (*catalog, error) {
 	if err := s.withdrawBlocked(ctx, cat); err != nil {
 		return nil, err
 	}
+	hasCompared, err := s.markUnsettled(ctx, cat)
+	if err != nil {
+		return nil, err
+	}
 	s.probe = ""
 	var faults []error
 	hasGaps := false
@@ -41,8 +45,7 @@ func (s *session) review(ctx context.Context) (*catalog, error) {
 		known := s.state.Tables[t.Source]
 		hasGaps = hasGaps || known != nil && known.gap().cause != ""
 	}
-	s.warnOfTables(cat)
-	if changed {
+	if differs := s.reportDifferences(cat); changed || differs {
 		if err := s.save(ctx); err != nil {
 			return nil, err
 		}
@@ -55,8 +58,8 @@ func (s *session) review(ctx context.Context) (*catalog, error) {
 		return nil, together(faults)
 	case hasGaps, s.ending:
 		return cat, s.settle(ctx)
-	case changed:
-		return cat, s.warnOfCollations(ctx, cat)
+	case changed && !hasCompared:
+		return s.reviewCollations(ctx, cat)
 	}
 	return cat, nil
 }
@@ -93,12 +96,12 @@ func (s *session) reviewTable(ctx context.Context, t receiver.Table, now *relati
 	switch {
 	case known == nil:
 	case r.faults == nil:
-		s.warnOnce(slices.Concat(typeWarnings(afterAdoption(t, now), now), meaningWarnings(t, now)))
+		s.warnOnce(typeWarnings(afterAdoption(t, now), now))
 		r.changed, err = s.advance(ctx, t, known, now, cat.Horizon)
 	default:
 		known.note(check.gap)
 		r.changed = check.gap.cause != ""
-		if !t.Follows {
+		if !t.Follows && !check.onlyDiffers {
 			r.faults[0] = suggestFollowing(r.faults[0])
 		}
 	}

@@ -106,6 +106,8 @@ type SchemaColumn struct {
 	GeneratedNeeds Needs  `json:"-"`
 	// Collation is the supported one that is nearest to the column's. It is empty for the database's.
 	Collation string `json:"-"`
+	// Nondeterministic says that different texts can be equal under the column's collation.
+	Nondeterministic bool `json:"-"`
 }
 
 // Selection says which parts of a database ReadSchema describes.

@@ -71,6 +71,7 @@ func (t *SchemaTable) takeFindings(from *SchemaTable) {
 	t.Inherited = from.Inherited
 	for i, column := range from.Columns {
 		t.Columns[i].Collation = column.Collation
+		t.Columns[i].Nondeterministic = column.Nondeterministic
 	}
 }
 

@@ -81,7 +81,7 @@ type session struct {
 	// publishesOthers says that our publication may have tables that the pipeline no longer reads.
 	publishesOthers bool
 
-	differences differences
+	compared *comparisons // nil until the first review, and in a fork
 }
 
 // errStartAgain ends a session so that the next one copies a table, or connects again.
@@ -190,12 +190,6 @@ func (s *session) prepare(ctx context.Context) (err error) {
 	}
 	if err == nil {
 		err = s.publish(ctx, s.withoutFaulty(cat))
-	}
-	if err == nil {
-		err = s.warnOfCollations(ctx, cat)
-	}
-	if err == nil {
-		err = s.warnOfLocale(ctx, cat)
 	}
 	if err != nil || s.state.Started {
 		return err

@@ -30,8 +30,8 @@ type Database struct {
 	// Poll is the interval between two checks of the catalog. Zero means DefaultPoll. A position that no batch has
 	// recorded is saved at most at every second check.
 	Poll time.Duration
-	// IgnoreRowSecurity is receiver.Table.IgnoresRowSecurity. The tables of one connection may differ in it.
-	IgnoreRowSecurity bool
+	// These are IgnoresRowSecurity and ComparesAsText of receiver.Table. The tables of one connection may differ in them.
+	IgnoreRowSecurity, CompareAsText bool
 }
 
 // DefaultPoll is the default of Database.Poll.
@@ -44,6 +44,7 @@ func (d Database) Name() string { return strings.TrimSpace("postgres " + d.Conne
 func (d Database) Same(other receiver.Server) bool {
 	o, ok := other.(Database)
 	o.IgnoreRowSecurity = d.IgnoreRowSecurity
+	o.CompareAsText = d.CompareAsText
 	return ok && o == d
 }
 

@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 )
@@ -55,27 +54,51 @@ func (found *comparison) addStyles(
 		if err != nil {
 			return err
 		}
-		ours := style.setting + " = " + sqldb.Literal(style.ours[0])
-		d := receiver.Difference{
-			Remedy: "choose the format with to_char or encode, or write SET " + ours + " to keep these rows",
-			Styles: append([]string{style.setting}, types...),
-		}
-		if unread != nil { // as in zoneWarnings
-			d.Cause = "the pipeline has " + ours + ", and cannot read the database's setting"
-			found.add(d, "") // without the error, which would tell readers our host and user
-			if queries := styleReaders(d, tables); queries != "" {
-				text := fmt.Sprintf("%s: %v", d.Effect(queries), unread)
-				found.warnings = append(found.warnings, warning{text: text, remedy: phrase.Plain(d.Remedy)})
+		if unread != nil {
+			d := style.unknown(types)
+			if queries := listQueries(tables, styleReaders(d)); queries != "" {
+				return unreadSetting(style.setting, queries, unread)
 			}
+			found.differences = append(found.differences, d)
 			continue
 		}
-		d.Cause = fmt.Sprintf("the pipeline writes values as text with %s, and the database with '%s'", ours, settings.styles[i])
-		found.add(d, styleReaders(d, tables))
-		if settings.styles[i] == "sql_standard" {
-			found.add(standardIntervalInput, styleReaders(standardIntervalInput, tables))
+		for _, d := range style.differences(settings.styles[i], types) {
+			found.add(d, false, tables, styleReaders(d))
 		}
 	}
 	return nil
+}
+
+// OtherStyles returns the styles of text that differ from the pipeline's, except for the given settings. It covers only
+// the built-in types.
+func (s SessionSettings) OtherStyles(except []string) (all []receiver.Difference) {
+	for i, value := range s.styles {
+		if style := textStyles[i]; !style.agrees(value) && !slices.Contains(except, style.setting) {
+			all = append(all, style.differences(value, nil)...)
+		}
+	}
+	return all
+}
+
+func (s textStyle) assignment() string { return s.setting + " = " + sqldb.Literal(s.ours[0]) }
+
+// unknown is the difference for a value that cannot be read. It lacks the error, which would tell readers our host and user.
+func (s textStyle) unknown(userTypes []string) receiver.Difference {
+	return receiver.Difference{
+		Cause:  "the pipeline has " + s.assignment() + ", and cannot read the database's setting",
+		Remedy: "choose the format with to_char or encode, or write SET " + s.assignment() + " to keep these rows",
+		Styles: append([]string{s.setting}, userTypes...),
+	}
+}
+
+// differences describes a value of the database that does not agree.
+func (s textStyle) differences(value string, userTypes []string) []receiver.Difference {
+	d := s.unknown(userTypes)
+	d.Cause = fmt.Sprintf("the pipeline writes values as text with %s, and the database with '%s'", s.assignment(), value)
+	if value == "sql_standard" {
+		return []receiver.Difference{d, standardIntervalInput}
+	}
+	return []receiver.Difference{d}
 }
 
 var standardIntervalInput = receiver.Difference{
@@ -85,13 +108,13 @@ var standardIntervalInput = receiver.Difference{
 	Styles: []string{"interval input"},
 }
 
-func styleReaders(d receiver.Difference, tables []receiver.Table) string {
-	return listQueries(tables, func(l *receiver.Locale) (readers []string) {
+func styleReaders(d receiver.Difference) func(receiver.Table) []string {
+	return func(t receiver.Table) (readers []string) {
 		for _, style := range d.Styles {
-			readers = append(readers, l.StyleReaders(style)...)
+			readers = append(readers, t.Locale.StyleReaders(style)...)
 		}
 		return readers
-	})
+	}
 }
 
 //go:embed styles.sql

@@ -127,9 +127,6 @@ func misfitOf(t receiver.Table, column string, is columnType) string {
 	if loss := lossOf(declared, is, slices.Contains(t.Key, column)); loss != "" || !t.Follows {
 		return loss
 	}
-	if uses := differingUses(t.TextUses, column, declared, is); uses != "" {
-		return "gives other results for " + uses
-	}
 	actual, element := is.as(declared.Type), declared.Elem()
 	isText := element == sqltype.Text || element.IsOpaque()
 	switch {

@@ -5,7 +5,7 @@ import "github.com/tridentd/tridentd/internal/base/sqltype"
 // Assumptions are what the queries of a pipeline assume of a table and its database, besides the declared columns. Only
 // SQL sets them.
 type Assumptions struct {
-	// Complete says that the file leaves out nothing on purpose, so a false assumption is always a fault.
+	// Complete says that a false assumption is always a fault. It is true unless the file leaves something out on purpose.
 	Complete bool
 	// ReadWhole has the queries that read whole rows, as in to_jsonb(t). Each is a label such as "view best".
 	ReadWhole []string

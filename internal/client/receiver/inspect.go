@@ -14,6 +14,9 @@ type Inspector interface {
 	// CheckTables returns what would keep a receiver with the given saved state from copying some tables. The error is
 	// permanent unless the server could not be queried.
 	CheckTables(ctx context.Context, tables []Table, saved Saved) error
+	// CheckQueries returns the difference from the server's results for which a receiver of the tables would end the run.
+	// It returns nil if the server cannot be queried.
+	CheckQueries(ctx context.Context, tables []Table, saved Saved) error
 	// Measure returns the status of a receiver that is not running. Its Lag is zero, because only a running receiver
 	// knows when the log was written. The status is zero if the receiver has never run.
 	Measure(ctx context.Context, saved Saved) (Status, error)

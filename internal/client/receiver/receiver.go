@@ -90,6 +90,8 @@ type Table struct {
 	Assumptions
 	// IgnoresRowSecurity says that the declaration acknowledges that readers see all rows, whatever its policies say.
 	IgnoresRowSecurity bool
+	// ComparesAsText says that a column which is declared as text is meant as text, whatever its type is on the server.
+	ComparesAsText bool
 	// CheckValue returns why the declared type of one of the columns does not take a value, which is not null.
 	CheckValue func(column string, text []byte) error
 	// KeepsUnfit says that such a value fails only what reads it.

@@ -26,7 +26,12 @@ func init() {
 			},
 			connector.Setting{
 				Name: "ignore_row_security", Kind: connector.Bool, Default: "false",
-				Doc: "Acknowledges that readers see all rows of a table with row-level security, and ends the warning.",
+				Doc: "Acknowledges that readers see all rows of a table with row-level security. Otherwise it is refused.",
+			},
+			connector.Setting{
+				Name: "compare_as_text", Kind: connector.Bool, Default: "false",
+				Doc: "Accepts that a column which is declared as text is compared as text, although the database compares " +
+					"it differently, as for `citext`. Otherwise the table is refused.",
 			},
 		), ReplicationSettings(false)...),
 		New: newPostgresSource,
@@ -79,6 +84,7 @@ func newPostgresSource(c connector.Config) (emitter.Source, error) {
 		Poll:        firstSet(c.Get("check_every"), shared.Get("check_every")).Duration,
 	}
 	db.IgnoreRowSecurity = c.Get("ignore_row_security").Bool
+	db.CompareAsText = c.Get("compare_as_text").Bool
 	table := c.Get("table")
 	if _, err := pgsource.Qualified(table.Text); table.Set && err != nil {
 		msg, hint := diag.MessageAndHint(err)

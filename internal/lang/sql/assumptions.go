@@ -16,10 +16,10 @@ import (
 // completeOption sets receiver.Assumptions.Complete.
 const completeOption = "complete"
 
-// completeTables names the tables that have completeOption.
+// completeTables names the tables that do not turn completeOption off.
 func (s *script) completeTables(settings *setting.Node) (names []string) {
 	for _, t := range s.content.Tables {
-		if option := postgresOption(settings, t.Name, completeOption); option != nil && option.Bool {
+		if option := postgresOption(settings, t.Name, completeOption); option == nil || option.Bool {
 			names = append(names, t.Name)
 		}
 	}

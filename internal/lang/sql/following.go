@@ -33,6 +33,7 @@ func (s *script) describeFollowing(pl *plan.Plan) {
 		table := &source.Table
 		columns, isRead := read[table.Source]
 		table.Unread = !isRead
+		table.IgnoresRowSecurity = table.IgnoresRowSecurity || s.servesOnlyImports(table.Source)
 		source.ColumnLayouts = maps.Clone(source.ColumnLayouts) // other compilations of the file share it
 		for _, c := range s.table(table.Source).Columns {
 			addToLayout(source, c.Name, s.layoutType(s.table(table.Source), c))

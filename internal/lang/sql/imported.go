@@ -23,6 +23,8 @@ const viewsOption = "views"
 type Followed struct {
 	Database pgsource.Database
 	Patterns []string
+	// Stated names the file's settings of the locale and of the styles of text, such as datestyle.
+	Stated []string
 	sqlfile.Demands
 }
 
@@ -37,6 +39,7 @@ func (s *script) readFollowed(d *decl.Declaration, env func(string) (string, boo
 		return
 	}
 	f := Followed{Patterns: views.Texts(), Demands: s.content.Merged.Demands()}
+	f.Stated = slices.Sorted(maps.Keys(s.content.LocaleLines))
 	f.Database = pgsource.Database{
 		URL: connection.Get("url").Str(), PasswordFile: connection.Get("password_file").Str(),
 		Publication: connection.Get("publication").Str(), Resync: connection.Get("on_gap").Str() == "resync",
@@ -67,6 +70,13 @@ func (s *script) readFollowed(d *decl.Declaration, env func(string) (string, boo
 		d.Notes = append(d.Notes, "the views "+strings.Join(f.Patterns, ", ")+" come from the database. To check them, "+
 			"and the file's own tables, views, indexes and sinks, run tridentd validate with --database")
 	}
+}
+
+// servesOnlyImports reports whether only imported views can read a table. The import checks each of those against the
+// table's policies.
+func (s *script) servesOnlyImports(table string) bool {
+	m := s.content.Merged
+	return m != nil && m.Import != nil && !m.Declares(table) && !slices.Contains(s.followed.Reads, table)
 }
 
 // describeImport completes a plan that has its outline.

@@ -11,7 +11,7 @@ import (
 )
 
 // A column that is declared as text can have any type in the database. This file finds what the queries do with such a
-// column, so that the source can warn where the database's type gives that another meaning.
+// column, so that the source can refuse those to which the database's type gives another meaning.
 
 // noteTextUses adds the receiver.TextUse of a query to the replicated tables that it reads.
 func (s *script) noteTextUses(q *query) {
@@ -33,6 +33,12 @@ func (s *script) noteTextUses(q *query) {
 			}
 		}
 	}
+}
+
+// ComparesColumn reports whether a bound query compares, groups by or searches the values of a table's column.
+func ComparesColumn(root *algebra.Node, table, column string) bool {
+	uses := findUses(root, table).uses[column]
+	return slices.Contains(uses, receiver.Equality) || slices.Contains(uses, receiver.Search)
 }
 
 // useFinder follows the values of a table's columns through a query.

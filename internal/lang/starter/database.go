@@ -24,8 +24,10 @@ type Database struct {
 	Name   string
 	File   string // the pipeline file, for the commands in its comments
 	Schema *pgsource.Schema
-	// IgnoreRowSecurity takes the views whose rows depend on policies, and acknowledges those of the tables.
+	// IgnoreRowSecurity takes the tables with policies, and the views whose rows depend on those.
 	IgnoreRowSecurity bool
+	// Stated is sql.Followed.Stated.
+	Stated []string
 	// Validate checks a whole file.
 	Validate func(text []byte) (*plan.Outline, error)
 }
@@ -129,22 +131,11 @@ func (f *databaseFile) notes() (all []string) {
 	}
 	for _, t := range f.tables {
 		all = append(all, t.Warnings...)
-		if t.HasPolicies && !f.IgnoreRowSecurity && f.stores(t) {
-			all = append(all, t.policyWarning())
-		}
 	}
 	for _, obstacle := range f.obstacles() {
 		all = append(all, "left out: "+obstacle)
 	}
 	return append(all, f.viewNotes()...)
-}
-
-// stores reports whether the pipeline stores the rows of a table.
-func (f *databaseFile) stores(t *declaredTable) bool {
-	if t.obstacles != nil {
-		return false
-	}
-	return !f.readsTable(f.moved) || f.outline.Relation(t.String()).Stored
 }
 
 func withRemedy(err error) string {

@@ -117,7 +117,7 @@ func (c *accessCheck) relation(use *sqlexpr.RelationUse, s session, reads user, 
 	}
 	remedy := "pass --ignore-row-security"
 	if c.isImport {
-		remedy = "declare it in the file"
+		remedy = "declare it in the file, and that table with ignore_row_security = true"
 	}
 	return fmt.Sprintf("%s is subject to the row-level security of %s, but here the view would have all rows; "+
 		"to take it anyway, %s", who, t.Name, remedy)

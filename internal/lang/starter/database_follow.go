@@ -36,7 +36,7 @@ func Validate(text []byte) (*plan.Outline, error) {
 
 // Following writes the short file that follows the views which match some patterns.
 func (d *Database) Following(patterns []string) Written {
-	f, _ := d.forImport(nil, nil)
+	f, _ := d.forImport(nil)
 	var literals []string
 	for _, pattern := range patterns {
 		literals = append(literals, sqldb.Literal(pattern))
@@ -62,7 +62,6 @@ func (d *Database) Following(patterns []string) Written {
 	t.line("")
 	t.writesNumbers()
 	t.line("-- Add your own indexes, sinks and further views below.")
-	f.IgnoreRowSecurity = true // readers do not see the tables, so those need no warning
 	var matching, taken int
 	for _, v := range f.views {
 		if v.Selected {
@@ -76,14 +75,13 @@ func (d *Database) Following(patterns []string) Written {
 	return Written{Text: []byte(t.String()), Commands: commands, Notes: f.notes(), Summary: summary}
 }
 
-// forImport selects the tables and views that can be taken without a review. exposed names what the file itself reads.
+// forImport selects the tables and views that can be taken without a review.
 // known has the verdicts that an earlier call has returned, if any.
-func (d *Database) forImport(exposed []string, known verdicts) (*databaseFile, verdicts) {
+func (d *Database) forImport(known verdicts) (*databaseFile, verdicts) {
 	f := &databaseFile{Database: new(*d), isImport: true, types: newTypes(d.Schema.Types)}
 	var candidates []*declaredTable
 	for _, t := range d.Schema.Tables {
 		table := f.declareTable(t)
-		table.acknowledged = t.HasPolicies && !slices.Contains(exposed, t.String())
 		table.remarks = nil
 		f.tables = append(f.tables, table)
 		if table.obstacles == nil {
@@ -103,7 +101,7 @@ func (d *Database) forImport(exposed []string, known verdicts) (*databaseFile, v
 	a.admitViews()
 	bound := f.bind()
 	if len(bound.Errors) > 0 && len(known) > 0 { // statements that are valid separately are in conflict
-		return d.forImport(exposed, nil)
+		return d.forImport(nil)
 	}
 	f.inspectQueries(bound)
 	return f, a.found
@@ -214,8 +212,8 @@ func (s *viewSource) faultOf(t *pgsource.SchemaTable) error {
 
 func (s *viewSource) importOf(found *pgsource.Reading) *plan.Import {
 	s.checked.begin()
-	d := &Database{Name: "imported", Schema: found.Schema, Validate: s.checked.validate}
-	f, known := d.forImport(s.Reads, s.known)
+	d := &Database{Name: "imported", Schema: found.Schema, Stated: s.Stated, Validate: s.checked.validate}
+	f, known := d.forImport(s.known)
 	s.known = known
 	views := f.viewsInUse(s.Reads)
 	types := f.types.declarable(found.WantedTypes)

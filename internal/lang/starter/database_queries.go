@@ -7,6 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/client/pgsource"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
+	"github.com/tridentd/tridentd/internal/lang/sql"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
@@ -32,7 +33,7 @@ func (f *databaseFile) inspectQueries(file *sqlfile.File) {
 		q := file.Definitions[v.String()].Bound
 		queries[v] = q
 		v.beneath = q.Views
-		v.obstacle = cmp.Or(f.obstacleToChildren(q), f.obstacleToWholeRows(q))
+		v.obstacle = cmp.Or(f.obstacleToChildren(q), f.obstacleToWholeRows(q), f.obstacleToStyles(q), f.obstacleToEquality(q))
 		if limitsUnorderedUnion(q.Root) {
 			v.warning = "it has a LIMIT over UNION ALL without ORDER BY. PostgreSQL usually takes the rows of the first " +
 				"branch, and here they can be of any; number the branches, and order by that"
@@ -85,6 +86,32 @@ func (f *databaseFile) obstacleToWholeRows(q *sqlquery.Query) string {
 		}
 		if i := slices.IndexFunc(t.Columns, func(c pgsource.SchemaColumn) bool { return t.unusable[c.Name] != "" }); i >= 0 {
 			return fmt.Sprintf("it reads whole rows of %s, and %s", t.Name, t.unusable[t.Columns[i].Name])
+		}
+	}
+	return ""
+}
+
+// obstacleToStyles says why a query would write or read values as other texts than the database does, or returns "".
+func (f *databaseFile) obstacleToStyles(q *sqlquery.Query) string {
+	dependsOn := func(style string) bool {
+		return slices.Contains(q.Assumptions, sqlexpr.Assumption{Kind: sqlexpr.DefaultStyle, Of: style})
+	}
+	for _, d := range f.Schema.OtherStyles(f.Stated) {
+		if slices.ContainsFunc(d.Styles, dependsOn) {
+			return d.Cause + "; " + d.Remedy
+		}
+	}
+	return ""
+}
+
+// obstacleToEquality says why a query would tell texts apart that are equal in the database, or returns "".
+func (f *databaseFile) obstacleToEquality(q *sqlquery.Query) string {
+	for _, t := range f.admitted {
+		for _, c := range t.Columns {
+			if c.Nondeterministic && sql.ComparesColumn(q.Root, t.String(), c.Name) {
+				return fmt.Sprintf("it compares column %s of %s, whose collation is not deterministic; compare a normalized "+
+					"form, such as lower(%[1]s)", c.Name, t.Name)
+			}
 		}
 	}
 	return ""

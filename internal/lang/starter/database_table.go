@@ -43,8 +43,9 @@ func (f *databaseFile) declareTable(t *pgsource.SchemaTable) *declaredTable {
 		table.remarks = append(table.remarks, "Warning: "+text+".")
 	}
 	table.acknowledged = t.HasPolicies && f.IgnoreRowSecurity
-	if t.HasPolicies && !table.acknowledged {
-		table.remarks = append(table.remarks, wrapped("Warning: "+table.policyWarning()+"."))
+	if t.HasPolicies && !table.acknowledged && !f.isImport { // an import hides its tables from readers
+		table.obstacles = append(table.obstacles, t.String()+" has row-level security, and each reader of the pipeline could "+
+			"query all its rows; if they may, pass --ignore-row-security, or give the table the option ignore_row_security = true")
 	}
 	if t.Inherited {
 		table.remarks = append(table.remarks, "It has only its own rows, and not those of the tables that inherit from it.")
@@ -70,11 +71,6 @@ func (f *databaseFile) declareTable(t *pgsource.SchemaTable) *declaredTable {
 	}
 	f.checkGenerated(table)
 	return table
-}
-
-func (d *declaredTable) policyWarning() string {
-	return d.String() + " has row-level security, and each reader of the pipeline can query all its stored rows; " +
-		"if they may, give the table the option ignore_row_security = true"
 }
 
 // checkGenerated leaves out the generated columns whose expressions are not supported, unless a view names them.
@@ -143,13 +139,10 @@ var aCategory = regexp.MustCompile(`(?i)(status|state|type|kind|category|country
 
 // example returns the columns by which a view could group the table, and that it could add up. Either may be empty.
 func (d *declaredTable) example() (group, quantity string) {
-	if d.HasPolicies && !d.acknowledged { // an example must not show what they hide
-		return "", ""
-	}
 	for _, c := range slices.Backward(d.columns) {
 		isText := c.typ.Is(sqltype.Text) || c.typ.Is(sqltype.Char)
 		switch {
-		case c.isKey || c.Generated != "" || c.Name == "records" || c.Name == "total":
+		case c.isKey || c.Generated != "" || c.Nondeterministic || c.Name == "records" || c.Name == "total":
 		case c.IsEnum || c.typ.Is(sqltype.Bool) || isText && aCategory.MatchString(c.Name):
 			group = parse.Identifier(c.Name)
 		case c.typ.IsNumber() && !c.typ.IsFloat() && !notAQuantity.MatchString(c.Name):

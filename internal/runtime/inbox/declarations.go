@@ -12,7 +12,7 @@ import (
 )
 
 // CheckDeclarations asks the servers whether they can deliver the tables that p adds to a store, or declares differently.
-// It contacts no server if there is no such table. The error is that of receiver.Inspector.CheckTables.
+// That error is the one of receiver.Inspector.CheckTables. If a server is available, it also checks the queries of p.
 func CheckDeclarations(ctx context.Context, db *pebblestate.DB, p *plan.Plan) error {
 	notes, err := notesOf(ctx, db)
 	if err != nil {
@@ -21,11 +21,17 @@ func CheckDeclarations(ctx context.Context, db *pebblestate.DB, p *plan.Plan) er
 	for _, sources := range p.ReceivedByServer() {
 		n := notes[sources[0].Server.Name()]
 		inspector, ok := sources[0].Server.(receiver.Inspector)
-		changed := slices.DeleteFunc(sources, func(s *plan.Received) bool { return n.Tables[s.Table.Source].suits(s) })
-		if !ok || len(changed) == 0 {
+		if !ok {
 			continue
 		}
-		if err := inspector.CheckTables(ctx, plan.TablesOf(changed), receiver.Saved{State: n.State}); err != nil {
+		saved := receiver.Saved{State: n.State}
+		changed := slices.DeleteFunc(slices.Clone(sources), func(s *plan.Received) bool { return n.Tables[s.Table.Source].suits(s) })
+		if len(changed) > 0 {
+			if err := inspector.CheckTables(ctx, plan.TablesOf(changed), saved); err != nil {
+				return err
+			}
+		}
+		if err := inspector.CheckQueries(ctx, plan.TablesOf(sources), saved); err != nil {
 			return err
 		}
 	}

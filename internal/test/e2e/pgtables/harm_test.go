@@ -80,8 +80,7 @@ func TestPostgresLeavesInheritanceChildrenAlone(t *testing.T) {
 	t.Parallel()
 	r := e2e.NewReplicated(t,
 		e2e.CreateShop+"; CREATE TABLE old () INHERITS (orders); INSERT INTO old VALUES (1, 'old', 1)")
-	r.DeclareShop("")
-	r.Views["revenue"] = strings.Replace(e2e.RevenueByCustomer, "FROM orders", "FROM ONLY orders", 1)
+	r.Declare("", []string{e2e.OrdersTable}, "revenue", strings.Replace(e2e.RevenueByCustomer, "FROM orders", "FROM ONLY orders", 1))
 	r.Tells(r.CatchesUp(), "inheritance children")
 	r.SQL("UPDATE orders SET amount = 2")
 	r.CatchesUp()
@@ -99,6 +98,7 @@ func TestPostgresWithFewRights(t *testing.T) {
 	r.SQL("GRANT SELECT ON orders TO " + user + "; ALTER TABLE orders ENABLE ROW LEVEL SECURITY; CREATE POLICY few ON orders USING (id < 3)")
 	r.HaltsWith(batch.CodeUnauthorized).Says("row-level security", "BYPASSRLS")
 	r.SQL("ALTER ROLE " + user + " BYPASSRLS")
+	r.ReplaceInFile("connector = 'postgres'", "connector = 'postgres', ignore_row_security = true")
 	advice := r.HaltsWith(batch.CodeUnauthorized)
 	r.LeavesNothing()
 	r.SQL(regexp.MustCompile(`CREATE PUBLICATION .*;`).FindString(advice.Line))

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -130,19 +131,26 @@ func TestPostgresNamesTheViewsThatACollationAffects(t *testing.T) {
 	}
 	r.Declare("", []string{e2e.OrdersTable, "people (id int PRIMARY KEY, name text)"}, append(differ, agree...)...)
 	r.SQL("CREATE VIEW compared AS " + r.Views["compared"])
-	findings, log := r.Examined(0), r.Run(0)
-	if collation != "ucs_basic" {
-		r.Tells(findings, "column name of public.people has the collation "+collation)
+	byCodePoint := strings.NewReplacer("FROM people", "FROM plain", "FROM compared", "FROM plain_compared").Replace
+	r.SQL(`CREATE TABLE plain AS SELECT id, name COLLATE "C" AS name FROM people`,
+		"CREATE VIEW plain_compared AS "+byCodePoint(r.Views["compared"]))
+	if collation == "ucs_basic" {
+		r.Lacks(r.Examined(0)+r.CatchesUp(), "collation")
+		return
 	}
+	findings, log := r.Examined(1), r.Run(2)
+	r.Tells(findings, "column name of public.people has the collation "+collation, `COLLATE "`+collation+`"`)
 	for view, query := range r.Views {
-		_, out, _ := r.Command("query", view, "--format", "json")
-		differs := strings.Join(e2e.SortedRows(t, out), "") != strings.Join(r.Answer(query), "")
+		differs := !slices.Equal(r.Answer(byCodePoint(query)), r.Answer(query))
 		for _, text := range []string{findings, log} {
 			if named := regexp.MustCompile(`view ` + view + `\b`).MatchString(text); named != differs {
 				t.Errorf("view %s: its rows differ: %t, and it is named: %t\n%s", view, differs, named, text)
 			}
 		}
 	}
+	r.ReplaceInFile("name text", `name text COLLATE "`+collation+`"`)
+	r.Add("SET lc_collate = 'C';")
+	r.CatchesUp()
 }
 
 // awaitDatabase waits until the status of the only database is as wanted.

@@ -117,11 +117,12 @@ func TestPostgresRefusesATypeThatChangesWithoutARewrite(t *testing.T) {
 	}
 }
 
-func TestPostgresWarnsWhereTextMeansSomethingElse(t *testing.T) {
+func TestPostgresRefusesTextThatMeansSomethingElse(t *testing.T) {
 	t.Parallel()
 	r := e2e.NewReplicated(t, `CREATE EXTENSION citext; CREATE TYPE pair AS (a int, b int);
-		CREATE TABLE t (id int PRIMARY KEY, mail text, p pair, ip inet, s text);
-		INSERT INTO t VALUES (1, 'B', '(,)', '9.0.0.1', 'x'), (2, 'b', '(1,2)', '10.0.0.1', 'y'), (3, 'a', NULL, NULL, 'z')`)
+		CREATE TABLE t (id int PRIMARY KEY, mail text, p pair, ip inet, s text, code char(3));
+		INSERT INTO t VALUES (1, 'B', '(,)', '9.0.0.1', 'x'), (2, 'b', '(1,2)', '10.0.0.1', 'y'), (3, 'a', NULL, NULL, 'z');
+		UPDATE t SET code = s`)
 	queries := []string{
 		"SELECT count(DISTINCT mail) AS n FROM t",
 		"SELECT count(*) AS n FROM (SELECT coalesce(mail, '') AS m FROM t UNION ALL SELECT mail FROM t) u GROUP BY m",
@@ -135,6 +136,8 @@ func TestPostgresWarnsWhereTextMeansSomethingElse(t *testing.T) {
 		"SELECT id FROM t ORDER BY ip LIMIT 1",
 		"SELECT id FROM t WHERE p IS NULL",
 		"SELECT jsonb_typeof(to_jsonb(p)) AS j FROM t",
+		"SELECT id FROM t WHERE code = 'x'",
+		"SELECT id FROM t WHERE code LIKE 'x'",
 		"SELECT id, mail, ip FROM t WHERE mail IS NOT NULL",
 		"SELECT count(DISTINCT lower(mail)) AS m, count(DISTINCT ip) AS n, min(s) AS s FROM t",
 		"SELECT id FROM t WHERE mail ILIKE 'b'",
@@ -143,26 +146,39 @@ func TestPostgresWarnsWhereTextMeansSomethingElse(t *testing.T) {
 	for i, query := range queries {
 		views = append(views, fmt.Sprintf("v%02d", i), query)
 	}
-	r.Declare("", []string{"t (id int PRIMARY KEY, mail text, p text, ip text, s text)"}, views...)
-	warnsOfDifferences := func() {
+	const caseRules = "SET lc_ctype = 'C';"
+	refusesDifferences := func() {
 		t.Helper()
-		log := r.Run(0)
+		r.Declare(caseRules, []string{"t (id int PRIMARY KEY, mail text, p text, ip text, s text, code text)"}, views...)
+		log := r.Refused(2, "set compare_as_text to true for the table")
+		r.ReplaceInFile("connector = 'postgres'", "connector = 'postgres', compare_as_text = true")
+		r.Run(0)
 		for name, query := range r.Views {
 			differs := !slices.Equal(e2e.SortedRows(t, r.Succeeds("query", name, "--format", "json")), r.Answer(query))
-			if warned := strings.Contains(log, "in view "+name); warned != differs {
-				t.Errorf("%s: differs %t, warned %t\n%s", query, differs, warned, log)
+			if named := strings.Contains(log, "in view "+name); named != differs {
+				t.Errorf("%s: differs %t, named %t\n%s", query, differs, named, log)
 			}
 		}
 	}
-	warnsOfDifferences()
+	refusesDifferences()
 	r.SQL("ALTER TABLE t ALTER mail TYPE citext")
-	warnsOfDifferences()
+	refusesDifferences()
 
 	r.Does("detach")
 	r.Job = r.Elsewhere()
-	r.Declare("", []string{"t (id int PRIMARY KEY, mail citext)"},
-		"v", "SELECT count(DISTINCT lower(mail::text)) AS m, count(DISTINCT mail::text) AS n FROM t")
-	if log := r.CatchesUp(); strings.Contains(log, "citext") {
-		t.Errorf("the remedy leaves a warning:\n%s", log)
+	r.Declare(caseRules, []string{"t (id int PRIMARY KEY, mail citext)"},
+		"v", "SELECT count(DISTINCT mail) AS m, count(DISTINCT mail::text) AS n FROM t")
+	r.Lacks(r.CatchesUp(), "citext")
+
+	job := func(db postgres.Database) *e2e.Job {
+		type row struct {
+			ID   int64
+			Mail string
+		}
+		p := engine.New("mails")
+		engine.Replicate[int64, row](p, "t", db.Table("t"), "id")
+		return e2e.GoJob(t, p)
 	}
+	job(postgres.Database{URL: r.URL}).Refused(2, "column mail", "citext", "postgres.Database.CompareAsText")
+	job(postgres.Database{URL: r.URL, CompareAsText: true}).Run(0)
 }

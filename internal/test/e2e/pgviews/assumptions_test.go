@@ -11,6 +11,7 @@ import (
 
 const (
 	followSoon  = "SET connections.postgres.follow_schema = true;" + checkSoon
+	incomplete  = "SET connections.postgres.complete = false;"
 	wholeOrders = "SELECT to_jsonb(o)::text AS doc FROM orders o"
 )
 
@@ -80,7 +81,7 @@ func TestPostgresNoticesTheOrderOfColumns(t *testing.T) {
 	t.Parallel()
 	const table = "pairs (id int PRIMARY KEY, g int GENERATED ALWAYS AS (id + 1) STORED, a int, b int)"
 	r := e2e.NewReplicated(t, "CREATE TABLE "+table+"; INSERT INTO pairs VALUES (1, DEFAULT, 3, 4)")
-	r.Declare("SET migration.auto = true;", []string{table},
+	r.Declare(incomplete+"SET migration.auto = true;", []string{table},
 		"listed", "SELECT json_agg(p)::text AS doc FROM pairs p",
 		"numbered", "SELECT to_jsonb(ROW(p.*))::text AS doc FROM pairs p",
 		"single", "SELECT row_to_json(p)::text AS doc FROM pairs p",
@@ -96,22 +97,21 @@ func TestPostgresNoticesTheOrderOfColumns(t *testing.T) {
 	r.Tells(r.Run(2), "order (id, g, b, a)")
 }
 
-// Such files have always run, and may mean what they say.
-func TestPostgresOnlyWarnsOfWhatAFileLeavesOut(t *testing.T) {
+func TestPostgresRefusesWhatAFileLeavesOutUnlessThatIsMeant(t *testing.T) {
 	t.Parallel()
 	r := e2e.NewReplicated(t, e2e.CreateShop+";"+addColumn+";"+addChild)
+	r.Declare("", []string{e2e.OrdersTable}, "documents", wholeOrders)
+	r.Refused(2, "not declared (hidden)", "missing from view documents", "set complete to false for the table")
+	r.ReplaceInFile("connector = 'postgres'", "connector = 'postgres', complete = false")
+	r.Run(0)
+
 	for _, settings := range []string{"", followSoon} {
-		r.Declare(settings, []string{e2e.OrdersTable}, "documents", wholeOrders)
+		r.Declare(incomplete+settings, []string{e2e.OrdersTable}, "documents", wholeOrders)
 		for _, messages := range []string{r.Run(0), r.Examined(0)} {
 			r.Tells(messages, "not declared (hidden)", "missing from view documents")
 		}
 		r.Holds("--sql=SELECT count(*) FROM documents", "30")
 	}
-
-	r.Declare("SET connections.postgres.complete = true;", []string{e2e.OrdersTable}, "documents", wholeOrders)
-	r.Tells(r.Run(2), "not declared (hidden)", "missing from view documents")
-	r.ReplaceInFile("connector = 'postgres'", "connector = 'postgres', complete = false")
-	r.Run(0)
 }
 
 func TestPostgresStopsForWhatAViewWouldMiss(t *testing.T) {
@@ -226,7 +226,7 @@ func TestPostgresStopsForOtherFieldsOnlyIfAViewReadsThem(t *testing.T) {
 func TestPostgresRunsWithOtherNamesAndTypesForFields(t *testing.T) {
 	t.Parallel()
 	r := e2e.NewReplicated(t, createBoxes)
-	r.Declare(followSoon, []string{boxesTable}, "shown", "SELECT ((c).pairs[1]).b FROM boxes")
+	r.Declare(incomplete+followSoon, []string{boxesTable}, "shown", "SELECT ((c).pairs[1]).b FROM boxes")
 	r.ReplaceInFile("CREATE TABLE", boxTypes+"CREATE TABLE")
 	r.ReplaceInFile("(a int, b int)", "(first text, b smallint)")
 	r.Tells(r.CatchesUp(), "pair is (a integer, b integer)")

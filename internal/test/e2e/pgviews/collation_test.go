@@ -147,7 +147,7 @@ func TestPostgresOrdersTextsAsTheDatabase(t *testing.T) {
 	r.SQL("DELETE FROM people WHERE name = 'Zoe'", "UPDATE people SET name = 'Eve', swedish = 'ärla' WHERE id = 5")
 	r.CatchesUp()
 
-	r.Start(e2e.AnyPostgresPort)
+	r.Start(e2e.AnyPostgresPort, "--allow-local-users") // for the database's foreign table
 	ours, theirs := r.Job.Session(), r.Session()
 	agree := func(query string, args ...[]byte) {
 		if got, want := rowsOrCode(t, ours, query, args...), rowsOrCode(t, theirs, query, args...); got != want || want[0] != '[' {
@@ -215,7 +215,7 @@ func TestPostgresWarnsWhereTheOrderOfTextsDiffers(t *testing.T) {
 	r.Lacks(r.Examined(0), "collation")
 
 	r.Replace(setting, "-- unset")
-	r.Examined(0, "by code point, so the rows of view first, ad hoc queries", "write "+setting)
+	r.Examined(1, "by code point, so the rows of view first, ad hoc queries", "write "+setting)
 	r.Replace("-- unset", "SET lc_collate = 'en_US'")
 	r.Lacks(r.Examined(0, "differently under en_US.utf8", "write "+setting), "column name")
 	r.Replace("'en_US'", "'en-US-x-icu'")

@@ -32,7 +32,7 @@ func TestPostgresNoticesTheOrderOfColumnsThroughAStar(t *testing.T) {
 	} {
 		views = append(views, fmt.Sprint("v", i), query)
 	}
-	r.Declare("CREATE VIEW starred AS TABLE pairs; CREATE VIEW docs AS SELECT to_json(s) FROM starred s;",
+	r.Declare(incomplete+"CREATE VIEW starred AS TABLE pairs; CREATE VIEW docs AS SELECT to_json(s) FROM starred s;",
 		[]string{"pairs (id int PRIMARY KEY, b int, a int)"}, views...)
 	messages := r.Examined(0)
 	r.Tells(messages, "another in view docs")

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/test/e2e"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
@@ -41,7 +42,7 @@ var viewsOfVisits = []string{
 		WHERE at + interval '1 hour' > '2020-01-01 00:00+00' AND who LIKE '%e'`,
 }
 
-func TestPostgresWarnsOfSettingsThatTheFileLacks(t *testing.T) {
+func TestPostgresRefusesSettingsThatTheFileLacks(t *testing.T) {
 	t.Parallel()
 	r := replicatedWith(t, testenv.CollationC, icuEnglish)
 	setZone := "ALTER DATABASE " + r.SQL("SELECT quote_ident(current_database())") + " SET timezone = "
@@ -50,27 +51,88 @@ func TestPostgresWarnsOfSettingsThatTheFileLacks(t *testing.T) {
 	declare := func(settings string) { r.Declare(settings, []string{visitsTable}, viewsOfVisits...) }
 	declare("")
 	r.SQL(setZone + "'Etc/GMT'")
-	r.Lacks(r.Examined(0), "time zone")
+	r.Lacks(r.Examined(1), "time zone")
 
 	r.SQL(setZone + "'Europe/London'")
-	declare("SET timezone = 'UTC'; SET lc_ctype = 'C';")
+	declare("SET timezone = 'UTC'; SET lc_ctype = 'C'; SET lc_collate = 'C';")
 	r.Lacks(r.Examined(0), "view days", "view cased")
-	declare("SET lc_ctype = 'C.UTF-8';")
+	declare("SET timezone = 'UTC'; SET lc_ctype = 'C.UTF-8'; SET lc_collate = 'C';")
 	r.Examined(0, "case rules of ICU, so the rows of view cased")
 
 	declare("")
-	log := r.Run(0)
-	r.Start()
-	r.AwaitStatus("SET timezone")
-	for _, messages := range []string{log, r.Examined(0), r.Does("status")} {
+	for _, messages := range []string{r.Run(2), r.Examined(1)} {
 		r.Tells(messages, "so the rows of view days, view over_days can differ", "SET timezone = 'Europe/London'",
-			"so the rows of view cased can differ", "SET lc_ctype = 'C.UTF-8'", "view first", "SET lc_collate = 'en-US-x-icu'")
+			"so the rows of view cased can differ", "lc_ctype", "view first", "SET lc_collate = 'en-US-x-icu'")
 	}
+	r.LeavesNothing()
 
 	declare("SET timezone = 'Europe/London'; SET lc_ctype = 'C.UTF-8'; SET lc_collate = 'en-US-x-icu';")
+	r.Lacks(r.CatchesUp()+r.Examined(0), "can differ")
+}
+
+func TestPostgresKeepsTheRowsOfAStoreThatNamesItsSettings(t *testing.T) {
+	t.Parallel()
+	r := e2e.NewReplicated(t, "CREATE TABLE "+visitsTable+"; INSERT INTO visits VALUES (1, '2026-07-01 23:30+00', 'Zoe')")
+	views := []string{"days", viewsOfVisits[1], "first", "SELECT min(who) FROM visits"}
+	r.Declare("", []string{visitsTable}, views...)
+	r.CatchesUp()
+	r.SQL("ALTER DATABASE " + r.SQL("SELECT quote_ident(current_database())") + " SET timezone = 'Europe/London'")
+	r.Refused(2, "view days", "'UTC' to keep these rows")
+	r.Holds("days", "2026-07-01")
+
+	r.Declare("SET timezone = 'UTC'; SET lc_collate = 'C';", []string{visitsTable}, views...)
+	r.Lacks(r.Run(0), "is copied")
+	r.Holds("days", "2026-07-01")
+}
+
+func TestPostgresRefusesToReloadAViewThatWouldDiffer(t *testing.T) {
+	t.Parallel()
+	r := e2e.NewReplicated(t, "CREATE TABLE "+visitsTable+"; INSERT INTO visits VALUES (1, '2026-07-01 23:30+00', 'Zoe')")
+	r.SQL("ALTER DATABASE " + r.SQL("SELECT quote_ident(current_database())") + " SET timezone = 'Europe/London'")
+	r.Declare("", []string{visitsTable}, "ids", "SELECT id FROM visits")
+	r.CatchesUp()
+	r.Start()
+	r.Follows()
+	r.AddView("days", viewsOfVisits[1])
+	r.FailsWith(batch.CodePlanChanged, "reload").Says("view days", "SET timezone = 'Europe/London'")
+	r.Add("SET timezone = 'Europe/London';")
 	r.Does("reload")
 	r.Follows()
-	r.Lacks(r.Examined(0)+r.Does("status"), "can differ")
+}
+
+func TestPostgresSuspendsOnlyTheTablesOfAViewThatWouldDiffer(t *testing.T) {
+	t.Parallel()
+	f := &following{Replicated: e2e.NewReplicated(t, e2e.CreateShop+"; CREATE TABLE "+visitsTable)}
+	alter := "ALTER DATABASE " + f.SQL("SELECT quote_ident(current_database())")
+	f.SQL("INSERT INTO visits VALUES (1, '2026-07-01 23:30+00', 'Zoe')", alter+" SET timezone = 'Europe/London'")
+	f.Declare(followSoon, []string{visitsTable, e2e.OrdersTable}, "days", viewsOfVisits[1], "revenue", e2e.RevenueByCustomer)
+	f.launch()
+	f.answers("TABLE days", true, "SET timezone = 'Europe/London'")
+	f.answers("TABLE revenue", false, "c2")
+	f.SQL(alter + " SET timezone = 'UTC'")
+	f.answers("TABLE days", false, "2026-07-01")
+}
+
+func TestPostgresInitLeavesOutViewsThatWouldBeRefused(t *testing.T) {
+	t.Parallel()
+	r := replicatedWith(t, testenv.CollationC, icuEnglish)
+	r.SQL(`CREATE COLLATION folding (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
+		CREATE TABLE things (id int PRIMARY KEY, d date, kind text COLLATE folding);
+		INSERT INTO things VALUES (1, '2026-02-01', 'a'), (2, NULL, 'A');
+		CREATE VIEW dates AS SELECT d::text FROM things;
+		CREATE VIEW kinds AS SELECT count(DISTINCT kind) FROM things;
+		CREATE VIEW copied AS SELECT id, kind FROM things`,
+		"ALTER DATABASE "+r.SQL("SELECT quote_ident(current_database())")+" SET datestyle = German")
+	_, messages := r.Initialize("--views")
+	r.Tells(messages, "view dates: the pipeline writes values as text", "view kinds: it compares column kind")
+	r.Views["copied"] = "TABLE copied"
+	r.CatchesUp()
+
+	r.AddView("kinds", "SELECT count(DISTINCT kind) FROM things")
+	r.HaltsWith(batch.CodeSuspended).Says("collation folding", "view kinds", "compare_as_text")
+	r.ReplaceInFile("connector = 'postgres'", "connector = 'postgres', compare_as_text = true")
+	r.Run(0)
+	r.Holds("kinds", "2")
 }
 
 func TestPostgresWarnsASessionInAnotherZone(t *testing.T) {
@@ -172,7 +234,7 @@ func TestPostgresWarnsAQueryThatApproximatesICU(t *testing.T) {
 	r.Tells(warnings, "approximates ICU")
 }
 
-func TestPostgresWarnsOfTheCaseRulesOfAColumn(t *testing.T) {
+func TestPostgresComparesTheCaseRulesOfAColumn(t *testing.T) {
 	t.Parallel()
 	const table = `words (id int PRIMARY KEY, a text COLLATE "C", b text COLLATE "tr-x-icu", c text, unread text COLLATE "C")`
 	const settings = "SET lc_ctype = 'C.UTF-8'; SET lc_collate = 'en-US-x-icu';"
@@ -180,7 +242,7 @@ func TestPostgresWarnsOfTheCaseRulesOfAColumn(t *testing.T) {
 	r := replicatedWith(t, testenv.CollationC, icuEnglish)
 	r.SQL("CREATE TABLE "+table, "INSERT INTO words VALUES (1, 'éßi', 'éßi', 'éßi')")
 	r.Declare(settings, []string{`words (id int PRIMARY KEY, a text, b text, c text COLLATE "C.utf8", unread text)`}, views...)
-	for _, messages := range []string{r.Examined(0), r.Run(0)} {
+	for _, messages := range []string{r.Examined(1), r.Run(2)} {
 		for _, name := range []string{"C", "tr-x-icu", "en-US"} {
 			r.Tells(messages, "collation "+name+", and other case rules in the pipeline, so the rows of view cased can")
 		}
@@ -191,7 +253,7 @@ func TestPostgresWarnsOfTheCaseRulesOfAColumn(t *testing.T) {
 }
 
 // Exactly those views are named whose rows the setting changes in PostgreSQL.
-func TestPostgresWarnsOfItsStylesOfText(t *testing.T) {
+func TestPostgresRefusesItsStylesOfText(t *testing.T) {
 	t.Parallel()
 	const table = "things (id int PRIMARY KEY, d date, at timestamptz, i interval, b bytea, f float8, r daterange, " +
 		"s spans, ds days[], n counts)"
@@ -218,7 +280,8 @@ func TestPostgresWarnsOfItsStylesOfText(t *testing.T) {
 		"datestyle = 'ISO, DMY'", "intervalstyle = iso_8601", "bytea_output = escape", "extra_float_digits = 0", "datestyle = German",
 	} {
 		r.SQL(alter+" RESET ALL", alter+" SET "+setting)
-		messages, changed := r.Examined(0), r.Session()
+		_, messages, _ := r.Command("doctor", "--timeout", e2e.Patience.String())
+		changed := r.Session()
 		for name, query := range r.Views {
 			differs := rowsOrCode(t, usual, query) != rowsOrCode(t, changed, query)
 			if strings.Contains(messages, "view "+name) != differs {
@@ -226,7 +289,7 @@ func TestPostgresWarnsOfItsStylesOfText(t *testing.T) {
 			}
 		}
 	}
-	r.Tells(r.Run(0), "SET datestyle = 'ISO' to keep")
+	r.Tells(r.Run(2), "SET datestyle = 'ISO' to keep")
 	r.Declare("SET datestyle = 'ISO';", []string{table}, views...)
 	r.Lacks(r.Run(0), "datestyle")
 	r.ReplaceInFile("'ISO'", "German")

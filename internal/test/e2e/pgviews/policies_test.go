@@ -1,4 +1,4 @@
-//go:build realsql
+//go:build realsql && unix
 
 package pgviews_test
 
@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tridentd/tridentd/connect/postgres"
+	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/test/e2e"
 )
 
@@ -35,7 +37,8 @@ CREATE VIEW invoked_open WITH (security_invoker) AS SELECT count(*) AS n FROM op
 CREATE VIEW invoked_over_owner WITH (security_invoker) AS TABLE of_owner;
 CREATE VIEW over_invoked AS TABLE invoked`
 
-// A view moves exactly if the database shows all rows through it to an ordinary user.
+// A view is followed exactly if the database shows all rows through it to an ordinary user. A file cannot hide a table
+// from its readers, so it gets no view of a table with policies.
 func TestPostgresInitLeavesOutViewsThatPoliciesRestrict(t *testing.T) {
 	t.Parallel()
 	r := e2e.NewReplicated(t, "")
@@ -49,17 +52,26 @@ func TestPostgresInitLeavesOutViewsThatPoliciesRestrict(t *testing.T) {
 	views := strings.Fields(r.SQL(`SELECT string_agg(relname, ' ') FROM pg_class
 		WHERE relkind IN ('v', 'm') AND relnamespace = 'public'::regnamespace`))
 
-	text, messages := r.Initialize("--views")
+	text, messages := r.Initialize("--views", "--follow")
+	r.Tells(messages, "view of_other: its owner is subject to the row-level security of docs")
+	f := &following{Replicated: r}
+	f.serve()
 	reader := r.Session()
 	for _, view := range views {
 		seen := r.ValueOn(reader, "SET ROLE "+other+"; TABLE "+view)
-		if moved := strings.Contains(text, "\nCREATE MATERIALIZED VIEW "+view+" "); moved != (seen == "2") {
-			t.Errorf("%s counts %s of 2 rows in the database; moved: %t\n%s", view, seen, moved, messages)
+		if got := rowsAfter(r.Job, "now", view); strings.HasPrefix(got, "[") != (seen == "2") {
+			t.Errorf("%s counts %s of 2 rows in the database, and the pipeline answers %s\n%s", view, seen, got, text)
 		}
 	}
-	r.Tells(messages, "view of_other: its owner is subject to the row-level security of docs", "--ignore-row-security",
-		"note: docs has row-level security")
-	r.Tells(r.CatchesUp(), "public.docs has row-level security")
+	f.kill()
+	r.Does("detach")
+	r.Job = r.Elsewhere()
+
+	r.SQL("CREATE VIEW of_open AS TABLE open")
+	text, messages = r.Initialize("--views")
+	r.Tells(messages, "left out: docs has row-level security", "--ignore-row-security")
+	r.Lacks(text, "\nCREATE TABLE docs", "\nCREATE MATERIALIZED VIEW of_owner")
+	r.Lacks(r.CatchesUp(), "row-level security")
 
 	_, messages = r.Initialize("--views", "--ignore-row-security")
 	r.CatchesUp()
@@ -67,20 +79,45 @@ func TestPostgresInitLeavesOutViewsThatPoliciesRestrict(t *testing.T) {
 	r.Holds("of_other", "2")
 }
 
-func TestPostgresWarnsOfPoliciesUntilTheyAreAcknowledged(t *testing.T) {
+const (
+	enablePolicies = "ALTER TABLE orders ENABLE ROW LEVEL SECURITY"
+	hasPolicies    = "public.orders has row-level security"
+)
+
+func TestPostgresRefusesPoliciesUntilTheyAreAcknowledged(t *testing.T) {
 	t.Parallel()
-	const warning = "public.orders has row-level security"
+	r := e2e.LoadedShop(t, "")
+	r.SQL(enablePolicies)
+	for _, messages := range []string{r.Run(2), r.Examined(1)} {
+		r.Tells(messages, hasPolicies, "set ignore_row_security to true for the table")
+	}
+	r.ReplaceInFile("(connector = 'postgres')", "(connector = 'postgres', ignore_row_security = true)")
+	r.Lacks(r.CopiesNothing()+r.Examined(0), hasPolicies)
+}
+
+func TestPostgresRefusesPoliciesInGo(t *testing.T) {
+	t.Parallel()
+	r := e2e.NewReplicated(t, e2e.CreateShop+";"+enablePolicies)
+	job := func(db postgres.Database) *e2e.Job {
+		p := engine.New("shop")
+		engine.Replicate[int64, struct{ ID int64 }](p, "orders", db.Table("orders"), "id")
+		return e2e.GoJob(t, p)
+	}
+	job(postgres.Database{URL: r.URL}).Refused(2, hasPolicies, "postgres.Database.IgnoreRowSecurity")
+	r.LeavesNothing()
+	job(postgres.Database{URL: r.URL, IgnoreRowSecurity: true}).Run(0)
+}
+
+func TestPostgresSuspendsATableThatGetsPolicies(t *testing.T) {
+	t.Parallel()
 	f := newFollowing(t, checkSoon)
 	f.launch()
 	f.heals()
-	f.heals("ALTER TABLE orders ENABLE ROW LEVEL SECURITY")
-	f.AwaitStatus(warning)
-	for _, messages := range []string{f.Examined(0), f.Does("status"), f.process.Log.String()} {
-		f.Tells(messages, warning, "ignore_row_security = 'true'")
-	}
+	f.suspends(enablePolicies, hasPolicies)
+	f.answers("TABLE orders", true, hasPolicies)
 
 	f.ReplaceInFile("(connector = 'postgres')", "(connector = 'postgres', ignore_row_security = 'true')")
 	f.Does("reload")
 	f.heals()
-	f.Lacks(f.Does("status")+f.Examined(0), warning)
+	f.Lacks(f.Does("status")+f.Examined(0), hasPolicies)
 }
