@@ -119,6 +119,8 @@ type Batch struct {
 	Advanced []Advance
 	// HeldClocks lists the sources that have not caught up after a start or a stall, ordered by source.
 	HeldClocks []HeldClock
+	// HeldWatermarks lists the watermarks that the batch's records may raise only up to a limit, ordered by source.
+	HeldWatermarks []HeldWatermark
 	// Active is set if many partitions are no longer read, such as deleted files. Idle then leaves those out, and Active
 	// lists the partitions that are not idle, in order. Each source that it covers begins with a partition without a topic.
 	Active []Partition
@@ -135,6 +137,16 @@ type Advance struct {
 type HeldClock struct {
 	Source string
 	Time   int64
+}
+
+// HeldWatermark keeps the watermark of a source from rising above Time, in nanoseconds since 1970, because of a file
+// whose records may be in any order.
+type HeldWatermark struct {
+	Source string
+	Time   int64
+	// Steps is the number of further batches that limit the watermark once the file has been read. No result of this
+	// batch depends on it.
+	Steps int64
 }
 
 // Rand returns a random number generator for one step and record. It depends only on the batch's seed, the step's name

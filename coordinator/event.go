@@ -55,6 +55,8 @@ type Planned struct {
 	Active     []batch.Partition
 	Advanced   []batch.Advance
 	HeldClocks []batch.HeldClock
+
+	HeldWatermarks []batch.HeldWatermark
 }
 
 // Processed answers Process.

@@ -225,6 +225,7 @@ func (m *Machine) planned(ev Planned) {
 		s.batch.Drain = ev.Drain
 		s.batch.Advanced = ev.Advanced
 		s.batch.HeldClocks = ev.HeldClocks
+		s.batch.HeldWatermarks = ev.HeldWatermarks
 	}
 	s.phase = PhaseProcessing
 	m.ready = true // the sources may have more data than this batch took
@@ -403,6 +404,7 @@ func (m *Machine) begin(now time.Time, wake *time.Time) {
 		b.Drain = nil
 		b.Advanced = nil
 		b.HeldClocks = nil
+		b.HeldWatermarks = nil
 	}
 	m.emit(Begin{Batch: b, Recorded: s.fixed, Plan: m.plan})
 }

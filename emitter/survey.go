@@ -29,6 +29,8 @@ type Survey struct {
 	// Numbering is stored in place of Identity when that is empty. It records how the partition has been split into
 	// records so far, so that offsets keep their meaning after a reset.
 	Numbering string
+	// IsFile says that the partition is a file, to which Status.FoundEnd and Env.OrderMatters apply.
+	IsFile bool
 	// Err is the reason why the partition could not be queried. The offsets are then -1.
 	Err error
 }

@@ -42,6 +42,8 @@ const (
 	clocksVersion = 12
 	// schemasVersion adds the UnknownSchemas of each range before the checksum. Only entries that need it have it.
 	schemasVersion = 13
+	// filesVersion adds HeldWatermarks before the checksum. Only entries that need it have it.
+	filesVersion = 14
 
 	positionVersion = 1
 	staticVersion   = 1
@@ -67,6 +69,8 @@ func readPartition(r *enc.Reader) batch.Partition {
 // versionOf returns the lowest version that has all fields of e, so that earlier releases can read most entries.
 func versionOf(e *txstate.Entry) byte {
 	switch {
+	case len(e.HeldWatermarks) > 0:
+		return filesVersion
 	case slices.ContainsFunc(e.Ranges, func(r txstate.RangeEntry) bool { return r.UnknownSchemas != "" }):
 		return schemasVersion
 	case len(e.Advanced) > 0, len(e.HeldClocks) > 0, len(e.Skipped) > 0, len(e.Uncombined) > 0, len(e.Deleted) > 0,
@@ -200,6 +204,11 @@ func appendEntry(b []byte, e *txstate.Entry) []byte {
 			b = enc.AppendString(b, e.Ranges[i].UnknownSchemas)
 		}
 	}
+	if version >= filesVersion {
+		b = enc.AppendList(b, e.HeldWatermarks, func(b []byte, w batch.HeldWatermark) []byte {
+			return enc.AppendVarint(enc.AppendVarint(enc.AppendString(b, w.Source), w.Time), w.Steps)
+		})
+	}
 	return enc.AppendUint64(b, xxhash.Sum64(b[begin:]))
 }
 
@@ -238,9 +247,9 @@ func decodeEntry(b []byte) (txstate.Entry, error) {
 	var e txstate.Entry
 	r := enc.NewReader(b)
 	version := r.Byte()
-	if r.Err() == nil && (version < plainVersion || version > schemasVersion) {
+	if r.Err() == nil && (version < plainVersion || version > filesVersion) {
 		return e, fmt.Errorf("%w: ledger entry of version %d, versions %d to %d are known",
-			enc.ErrMalformed, version, plainVersion, schemasVersion)
+			enc.ErrMalformed, version, plainVersion, filesVersion)
 	}
 	if version >= sinkVersion {
 		end := len(b) - checksumSize
@@ -306,7 +315,7 @@ func decodeEntry(b []byte) (txstate.Entry, error) {
 			return e, fmt.Errorf("%w: a ledger entry of version %d without its count", enc.ErrMalformed, version)
 		}
 	case sinkVersion, deadVersion, entryVersion, correctedVersion, heldVersion, suspendedVersion, keptVersion,
-		clocksVersion, schemasVersion:
+		clocksVersion, schemasVersion, filesVersion:
 		e.Imported = r.String()
 		e.Migrated = readSlice(r, 1, r.String)
 		e.Counts.Filtered = r.Varint()
@@ -353,6 +362,11 @@ func decodeEntry(b []byte) (txstate.Entry, error) {
 			for i := range e.Ranges {
 				e.Ranges[i].UnknownSchemas = r.String()
 			}
+		}
+		if version >= filesVersion {
+			e.HeldWatermarks = readSlice(r, 3, func() batch.HeldWatermark {
+				return batch.HeldWatermark{Source: r.String(), Time: r.Varint(), Steps: r.Varint()}
+			})
 		}
 	}
 	return e, r.Done()

@@ -69,9 +69,9 @@ type (
 	LedgerCall = server.LedgerCall
 	// LedgerEntry is a ledger entry as the API returns it.
 	// Fields: Txid, Attempt, Epoch, Attempts, Time, Committed, Seed, Records, Bytes, Filtered, Rejected, Late, Future,
-	// Dead, Ranges, Joined, Idle, Active, Watermarks, Drain, Advanced, HeldClocks, Statics, States, Sinks, Refusals,
-	// Calls, Chain, Reset, Imported, Migrated, Corrected, HeldSinks, ResetSinks, SkippedRecords, DeletedKeys,
-	// SkippedOperators, Semantics, Build, Arch, Plan, Took.
+	// Dead, Ranges, Joined, Idle, Active, Watermarks, Drain, Advanced, HeldClocks, HeldWatermarks, Statics, States,
+	// Sinks, Refusals, Calls, Chain, Reset, Imported, Migrated, Corrected, HeldSinks, ResetSinks, SkippedRecords,
+	// DeletedKeys, SkippedOperators, Semantics, Build, Arch, Plan, Took.
 	LedgerEntry = server.LedgerEntry
 	// LedgerPartition names a partition.
 	// Fields: Source, Topic, Partition.

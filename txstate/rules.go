@@ -63,6 +63,7 @@ func (e *Entry) Clone() Entry {
 	c.Drain = slices.Clone(e.Drain)
 	c.Advanced = slices.Clone(e.Advanced)
 	c.HeldClocks = slices.Clone(e.HeldClocks)
+	c.HeldWatermarks = slices.Clone(e.HeldWatermarks)
 	c.Watermarks = slices.Clone(e.Watermarks)
 	c.States = slices.Clone(e.States)
 	c.Statics = slices.Clone(e.Statics)

@@ -113,6 +113,8 @@ type Entry struct {
 	Advanced []batch.Advance
 	// HeldClocks lists the sources whose unread input delayed timers in batch time, by source name.
 	HeldClocks []batch.HeldClock
+	// HeldWatermarks lists the watermarks that could rise only up to a limit, by source name.
+	HeldWatermarks []batch.HeldWatermark
 	// Watermarks holds the watermark of each source after this batch, by source name. Sources without one are left out.
 	Watermarks []Watermark
 	// Reset marks a manual entry (offsets reset). Its ranges were not processed: they were skipped or will be reread.

@@ -125,6 +125,8 @@ func (e *Emitter) partitionOf(name string) batch.Partition {
 
 func (e *Emitter) newPartition(id batch.Partition, at location, form *identity) *partition {
 	f := &partition{id: id, location: at, counted: -1, form: form, cut: e.source.newCutter(at.path, form)}
+	f.foundBytes = -1
+	f.foundEnd = unknownEnd
 	e.parts[id] = f
 	return f
 }

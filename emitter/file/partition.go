@@ -31,6 +31,9 @@ type partition struct {
 	ahead    int64 // the bytes of blocks after planned
 	inFlight int64 // the bytes of blocks before planned
 
+	foundBytes int64 // the size of the file when it was first read in this run, or -1
+	foundEnd   int64 // see emitter.Status.FoundEnd
+
 	form *identity   // how the file is read; nil until that is final
 	mark fingerprint // of the file up to its last record that was read; zero if there is none
 
@@ -171,6 +174,7 @@ func (f *partition) ack(n int64) {
 
 func (f *partition) status() emitter.Status {
 	s := emitter.Status{Partition: f.id, End: -1, LogEnd: -1, Start: 0, Err: cmp.Or(f.failed, f.trouble, f.stalled, f.unseen)}
+	s.FoundEnd = f.foundEnd
 	switch {
 	case f.failed != nil || f.stalled != nil:
 		s.End = max(f.next+1, f.counted) // the record at the error exists, although it cannot be read

@@ -185,6 +185,9 @@ func (e *Emitter) checkFile(f *partition, info os.FileInfo) {
 	}
 	f.gone = false
 	f.waited++
+	if f.waited >= patience && f.settleFoundEnd() {
+		e.signal()
+	}
 	overdueQuote := f.waits == forQuote && f.waited >= patience && f.end == growing
 	if overdueQuote {
 		f.end = overdue
@@ -214,6 +217,7 @@ func (e *Emitter) checkFile(f *partition, info os.FileInfo) {
 // vanished handles a file that is gone after it was read to its end.
 func (e *Emitter) vanished(f *partition) {
 	f.gone = true
+	f.settleFoundEnd()
 	if f.waits == forNothing {
 		e.log.Warn("a file is gone; it was read to its end at the last poll, and anything written to it since is lost", "path", f.path, "records", f.next)
 		return

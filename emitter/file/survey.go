@@ -58,7 +58,7 @@ func (e *Emitter) survey(ctx context.Context, f *partition) emitter.Survey {
 	if err != nil {
 		return emitter.Unasked(f.id, err)
 	}
-	s := emitter.Survey{Partition: f.id, End: n, LogEnd: n, At: -1, Invalid: invalid}
+	s := emitter.Survey{Partition: f.id, End: n, LogEnd: n, At: -1, Invalid: invalid, IsFile: true}
 	if f.form != nil {
 		form := *f.form
 		form.at = fingerprint{}

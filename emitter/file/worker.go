@@ -157,6 +157,7 @@ func (e *Emitter) acceptBlock(f *partition, b *block) {
 	f.waited = 0
 	f.stalled = nil
 	f.drained = false
+	f.noteRead()
 	if f.end == overdue {
 		f.end = growing
 	}
@@ -189,6 +190,7 @@ func (e *Emitter) stopped(f *partition, err error, end ending) {
 		f.info = c.info
 		f.complete = c.complete
 		f.waits = c.waits
+		f.noteRead()
 		e.reachedEnd(f, end)
 	case e.rotates() && displaced(err) && c.path != f.path:
 		e.wake(f) // the poller has found it meanwhile

@@ -36,18 +36,22 @@ type LedgerEntry struct {
 	Drain      []LedgerWatermark `json:"drain,omitempty"`       // the watermarks that a drain raised to close open windows
 	Advanced   []LedgerWatermark `json:"advanced,omitempty"`    // the watermarks of idle sources that rose with batch time
 	HeldClocks []LedgerWatermark `json:"held_clocks,omitempty"` // how far timers fired while these sources caught up
-	Statics    []LedgerStatic    `json:"statics,omitempty"`     // the versions of static tables that this batch used first
-	States     []LedgerState     `json:"states"`
-	Sinks      []LedgerSink      `json:"sinks,omitempty"`    // the sinks that the batch had records for
-	Refusals   []LedgerRefusal   `json:"refusals,omitempty"` // rows that a database did not accept
-	Calls      []LedgerCall      `json:"calls,omitempty"`    // the recorded answers of external services
-	Chain      string            `json:"chain"`
-	Reset      bool              `json:"reset,omitempty"`       // made by offsets reset or import
-	Imported   string            `json:"imported,omitempty"`    // where offsets import took the positions from
-	Migrated   []string          `json:"migrated,omitempty"`    // what migrate did
-	Corrected  []string          `json:"corrected,omitempty"`   // corrections under which a later release finished the batch
-	HeldSinks  []string          `json:"held_sinks,omitempty"`  // sinks whose changes a later batch writes
-	ResetSinks []string          `json:"reset_sinks,omitempty"` // sinks whose progress was reset just before
+
+	// HeldWatermarks has the limits that unsorted files put on watermarks. One without a time could not rise at all.
+	HeldWatermarks []LedgerWatermark `json:"held_watermarks,omitempty"`
+
+	Statics    []LedgerStatic  `json:"statics,omitempty"` // the versions of static tables that this batch used first
+	States     []LedgerState   `json:"states"`
+	Sinks      []LedgerSink    `json:"sinks,omitempty"`    // the sinks that the batch had records for
+	Refusals   []LedgerRefusal `json:"refusals,omitempty"` // rows that a database did not accept
+	Calls      []LedgerCall    `json:"calls,omitempty"`    // the recorded answers of external services
+	Chain      string          `json:"chain"`
+	Reset      bool            `json:"reset,omitempty"`       // made by offsets reset or import
+	Imported   string          `json:"imported,omitempty"`    // where offsets import took the positions from
+	Migrated   []string        `json:"migrated,omitempty"`    // what migrate did
+	Corrected  []string        `json:"corrected,omitempty"`   // corrections under which a later release finished the batch
+	HeldSinks  []string        `json:"held_sinks,omitempty"`  // sinks whose changes a later batch writes
+	ResetSinks []string        `json:"reset_sinks,omitempty"` // sinks whose progress was reset just before
 	// SkippedRecords lists the records that were rejected on request, as SOURCE/TOPIC-PARTITION@OFFSET.
 	SkippedRecords []string `json:"skipped_records,omitempty"`
 	// DeletedKeys lists the keys that were deleted on request, by the name of their state or view.
@@ -175,6 +179,9 @@ func LedgerEntryOf(e *txstate.Entry) LedgerEntry {
 	}
 	for _, a := range e.Advanced {
 		out.Advanced = append(out.Advanced, LedgerWatermark{a.Source, eventTime(a.Time)})
+	}
+	for _, w := range e.HeldWatermarks {
+		out.HeldWatermarks = append(out.HeldWatermarks, LedgerWatermark{w.Source, eventTime(w.Time)})
 	}
 	for _, c := range e.HeldClocks {
 		out.HeldClocks = append(out.HeldClocks, LedgerWatermark{c.Source, eventTime(c.Time)})

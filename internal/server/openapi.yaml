@@ -1285,6 +1285,7 @@ components:
         drain: {type: array, items: {$ref: "#/components/schemas/Watermark"}}
         advanced: {type: array, items: {$ref: "#/components/schemas/Watermark"}}
         held_clocks: {type: array, items: {$ref: "#/components/schemas/Watermark"}}
+        held_watermarks: {type: array, items: {$ref: "#/components/schemas/Watermark"}}
         statics:
           type: array
           items:

@@ -189,6 +189,8 @@ type batchLine struct {
 	// Advanced and HeldClocks are like Drain, for the fields of txstate.Entry with those names.
 	Advanced   map[string]int64 `json:"advanced,omitempty"`
 	HeldClocks map[string]int64 `json:"held_clocks,omitempty"`
+	// HeldWatermarks has the limit of each held watermark, by source.
+	HeldWatermarks map[string]int64 `json:"held_watermarks,omitempty"`
 }
 
 // write saves the records and batches of in as a recording in dir.
@@ -234,6 +236,10 @@ func write(dir string, in *scripted.Input) error {
 		l.Advanced = map[string]int64{}
 		for _, a := range e.Advanced {
 			l.Advanced[a.Source] = a.Time
+		}
+		l.HeldWatermarks = map[string]int64{}
+		for _, w := range e.HeldWatermarks {
+			l.HeldWatermarks[w.Source] = w.Time
 		}
 		l.HeldClocks = map[string]int64{}
 		for _, c := range e.HeldClocks {
@@ -431,6 +437,9 @@ func parseBatches(in *scripted.Input, path string, b []byte) error {
 		}
 		for _, source := range slices.Sorted(maps.Keys(l.Advanced)) {
 			e.Advanced = append(e.Advanced, batch.Advance{Source: source, Time: l.Advanced[source]})
+		}
+		for _, source := range slices.Sorted(maps.Keys(l.HeldWatermarks)) {
+			e.HeldWatermarks = append(e.HeldWatermarks, batch.HeldWatermark{Source: source, Time: l.HeldWatermarks[source]})
 		}
 		for _, source := range slices.Sorted(maps.Keys(l.HeldClocks)) {
 			e.HeldClocks = append(e.HeldClocks, batch.HeldClock{Source: source, Time: l.HeldClocks[source]})

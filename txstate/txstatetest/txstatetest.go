@@ -115,6 +115,10 @@ func EntryGen(txid batch.Txid, epoch batch.Epoch) *rapid.Generator[txstate.Entry
 			e.Active = []batch.Partition{{Source: "s"}, {Source: "s", Topic: "t", Number: 1}}
 			e.Advanced = []batch.Advance{batch.Advance(drawWatermark(t))}
 		}
+		if rapid.Bool().Draw(t, "held watermarks") {
+			w := drawWatermark(t)
+			e.HeldWatermarks = []batch.HeldWatermark{{Source: w.Source, Time: w.Time, Steps: rapid.Int64().Draw(t, "steps")}}
+		}
 		if rapid.Bool().Draw(t, "held clocks") {
 			e.HeldClocks = []batch.HeldClock{batch.HeldClock(drawWatermark(t))}
 		}

@@ -104,6 +104,9 @@ func appendJob(b []byte, j *compute.Job, before *watermark.Times) []byte {
 	b = enc.AppendList(enc.AppendList(b, j.Idle, exchange.AppendPartition), j.Joined, appendPosition)
 	b = enc.AppendList(b, j.Drain, appendAdvance)
 	b = enc.AppendList(b, j.Advanced, appendAdvance)
+	b = enc.AppendList(b, j.HeldWatermarks, func(b []byte, w batch.HeldWatermark) []byte {
+		return enc.AppendVarint(enc.AppendVarint(enc.AppendString(b, w.Source), w.Time), w.Steps)
+	})
 	b = enc.AppendList(b, j.HeldClocks, func(b []byte, c batch.HeldClock) []byte {
 		return enc.AppendVarint(enc.AppendString(b, c.Source), c.Time)
 	})
@@ -144,6 +147,9 @@ func readJob(in *enc.Reader, log hclog.Logger) (_ *compute.Job, before *watermar
 	b.Idle, b.Joined = enc.ReadList(in, exchange.ReadPartition), enc.ReadList(in, readPosition)
 	b.Drain = enc.ReadList(in, readAdvance)
 	b.Advanced = enc.ReadList(in, readAdvance)
+	b.HeldWatermarks = enc.ReadList(in, func(in *enc.Reader) batch.HeldWatermark {
+		return batch.HeldWatermark{Source: in.String(), Time: in.Varint(), Steps: in.Varint()}
+	})
 	b.HeldClocks = enc.ReadList(in, func(in *enc.Reader) batch.HeldClock {
 		return batch.HeldClock{Source: in.String(), Time: in.Varint()}
 	})

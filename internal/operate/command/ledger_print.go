@@ -269,6 +269,9 @@ func (l *ledgerSheet) entry(e server.LedgerEntry) error {
 	for _, w := range e.Advanced {
 		put("advanced", "%s%s", w.Source, timeText(" to ", w.Time))
 	}
+	for _, w := range e.HeldWatermarks {
+		put("held watermark", "%s%s", w.Source, timeText(" at ", w.Time))
+	}
 	for _, c := range e.HeldClocks {
 		put("held clock", "%s%s", c.Source, timeText(" at ", c.Time))
 	}

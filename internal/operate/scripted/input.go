@@ -139,6 +139,7 @@ func (in *Input) drive(ctx context.Context, x *exec.Executor, c Circumstances) e
 		b.Active = e.Active
 		b.Advanced = e.Advanced
 		b.HeldClocks = e.HeldClocks
+		b.HeldWatermarks = e.HeldWatermarks
 		b.Skipped = e.Skipped
 		b.Uncombined = e.Uncombined
 		b.Deleted = e.Deleted

@@ -112,6 +112,7 @@ func (p *Program) EntryOf(res *Result) *txstate.Entry {
 		Idle: j.Idle, Active: j.Active, Joined: j.Joined, Drain: j.Drain, Deleted: j.Deleted, Counts: res.Counts, States: p.stateDigests(res),
 		Watermarks: times.Watermarks(p.plan), Refusals: j.Refusals(), HeldSinks: j.HeldSinks,
 		Suspensions: j.Suspended.Causes(), Calls: j.Answers.Digests(), Skipped: j.Skipped, Uncombined: j.Uncombined, Advanced: j.Advanced, HeldClocks: j.HeldClocks,
+		HeldWatermarks: j.HeldWatermarks,
 	}
 	if j.Record != nil {
 		entry.ResetSinks = j.Record.ResetSinks

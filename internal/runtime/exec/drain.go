@@ -29,7 +29,8 @@ type OpenWindows struct {
 
 // startDraining makes the planner stop reading once every partition has committed up to its offset in ends.
 func (p *planner) startDraining(ends map[batch.Partition]int64) {
-	if _, through := p.line.committedThrough(ends); through && !p.draining.Swap(true) {
+	times, through := p.line.committedThrough(ends)
+	if through && len(times.Held) == 0 && !p.draining.Swap(true) {
 		p.sources.signal()
 	}
 }

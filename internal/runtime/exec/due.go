@@ -32,11 +32,14 @@ func (p *planner) nextDue() time.Time {
 	if p.draining.Load() || p.needsFirstBatch() || head.Closable(p.program, head.Times, txstate.NoTime) {
 		return atOnce
 	}
+	if p.canReleaseWatermark(head) {
+		return atOnce
+	}
 	first := int64(compute.Never) // the earliest due time, in batch time
 	if retry := p.holds.now().NextRetry(); !retry.IsZero() {
 		first = retry.UnixNano()
 	}
-	if len(p.clocks) > 0 || len(p.spells) > 0 && head.WaitsForWatermark(p.program) {
+	if len(p.clocks) > 0 || len(p.heldWatermarks) > 0 || len(p.spells) > 0 && head.WaitsForWatermark(p.program) {
 		first = min(first, p.nextWatch())
 	}
 	for _, st := range p.program.Windowed {
@@ -56,7 +59,10 @@ func (p *planner) nextDue() time.Time {
 			first = min(first, p.paced(st, wake, head.Clock))
 		}
 	}
-	at := p.idleDue(head.Carry)
+	var at time.Time
+	if len(p.heldWatermarks) == 0 { // idleDue does not know the limits, so the watch takes its place
+		at = p.idleDue(head.Carry)
+	}
 	if t := time.Unix(0, first).UTC(); first != compute.Never && (at.IsZero() || t.Before(at)) {
 		at = t
 	}
@@ -116,7 +122,7 @@ func (p *planner) dueWithoutData(ctx context.Context, b *batch.Batch) (bool, err
 	if flying > 0 {
 		return false, nil
 	}
-	if p.needsFirstBatch() || p.holds.now().NeedsBatch(b.Txid) {
+	if p.needsFirstBatch() || p.holds.now().NeedsBatch(b.Txid) || releasesWatermark(b, head) {
 		return true, nil
 	}
 	if due, err := p.dueBy(ctx, head.Times, b.Time, b.HeldClocks); err != nil || due || !head.WaitsForWatermark(p.program) {
@@ -200,6 +206,7 @@ func (p *planner) reached(ends map[batch.Partition]int64) bool {
 		return p.drained.Load()
 	}
 	now, through := p.line.committedThrough(ends)
+	through = through && len(now.Held) == 0
 	p.mu.Lock()
 	if !through || p.reachedAt == nil {
 		p.reachedAt, p.reachedWhen = now, p.cfg.Now().Truncate(time.Millisecond)

@@ -93,7 +93,7 @@ func (p *planner) idleSince(source int, idle watermark.Idleness) time.Time {
 // caller holds p.mu.
 func (p *planner) timesWithoutData(idle watermark.Idleness, advanced []batch.Advance) *watermark.Times {
 	head, _ := p.line.state()
-	b := &batch.Batch{Idle: idle.Idle, Active: idle.Active, Advanced: advanced}
+	b := &batch.Batch{Idle: idle.Idle, Active: idle.Active, Advanced: advanced, HeldWatermarks: p.heldWatermarks}
 	b.Joined = append(p.line.joinedAfter(head.Txid), p.joining...)
 	return head.Times.Next(p.plan, b, nil)
 }

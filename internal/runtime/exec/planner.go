@@ -83,6 +83,8 @@ type planner struct {
 	hasArchive map[string]bool
 	// heldClocks is batch.Batch.HeldClocks of the latest planning.
 	heldClocks []batch.HeldClock
+	// heldWatermarks is the same for batch.Batch.HeldWatermarks.
+	heldWatermarks []batch.HeldWatermark
 
 	waitingSkips    map[batch.Txid][]txstate.Location // see skipWaiting
 	uncombinedUntil map[string]batch.Txid             // by step: see uncombine
@@ -347,6 +349,7 @@ func (p *planner) choose(ctx context.Context, b *batch.Batch) (bool, error) {
 			return false, nil
 		}
 		p.chooseHeldClocks(b)
+		p.chooseHeldWatermarks(b)
 		p.decideHolds(nil)
 		err := definition.NoteDeletion(ctx, p.db(), p.deletedBy(b.Txid)[0], b.Txid)
 		return err == nil, err
@@ -361,6 +364,7 @@ func (p *planner) choose(ctx context.Context, b *batch.Batch) (bool, error) {
 	}
 	if p.guards.withoutInput.Load() == uint64(b.Txid) {
 		p.chooseHeldClocks(b)
+		p.chooseHeldWatermarks(b)
 		p.decideHolds(nil)
 		return true, nil
 	}
@@ -397,6 +401,7 @@ func (p *planner) choose(ctx context.Context, b *batch.Batch) (bool, error) {
 	sorting.Sort(b.Ranges, func(a, b batch.Range) int { return a.Compare(b.Partition) })
 	p.noteBacklog(b)
 	p.chooseHeldClocks(b)
+	p.chooseHeldWatermarks(b)
 	p.decideHolds(b.Ranges)
 	if len(b.Ranges) == 0 {
 		if due, err := p.dueWithoutData(ctx, b); err != nil || !due {

@@ -58,7 +58,7 @@ func (x *Executor) redo(ctx context.Context, want *txstate.Entry, before uint64,
 	if err := x.db().Commit(ctx, []pebblestate.Commit{c}); err != nil {
 		return d, x.located(err, e.Txid)
 	}
-	reset := &compute.Job{Batch: &batch.Batch{Txid: e.Txid, Joined: e.Joined}}
+	reset := &compute.Job{Batch: &batch.Batch{Txid: e.Txid, Joined: e.Joined, HeldWatermarks: head.Times.Held}}
 	head.Times = x.stages.TimesAfter(reset, head.Times, nil)
 	x.planner.finishReset(&e, head.Carry, c.Positions)
 	if x.cfg.Hooks.OnWrites != nil {

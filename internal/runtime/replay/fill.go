@@ -311,6 +311,9 @@ func (r *run) translateEntry(e *txstate.Entry, name func(string) string) {
 	})
 	e.Advanced = append(e.Advanced, unread...)
 	sorting.Stable(e.Advanced, func(a, b batch.Advance) int { return cmp.Compare(a.Source, b.Source) })
+	for i := range e.HeldWatermarks {
+		e.HeldWatermarks[i].Source = name(e.HeldWatermarks[i].Source)
+	}
 	for i := range e.HeldClocks {
 		e.HeldClocks[i].Source = name(e.HeldClocks[i].Source)
 	}

@@ -29,6 +29,9 @@ type input struct {
 	clock  time.Time                          // the timestamp of the ledger's first entry
 	tables []txstate.StaticVersion            // the static tables of the first batch
 
+	// unsorted has a limit for each source of files without a lateness. It holds the watermark in all synthetic batches.
+	unsorted []batch.HeldWatermark
+
 	// remaining has the offsets of each held partition, in partition order.
 	remaining []batch.Range
 	// mirrored has the partitions that addMirrored has added, which the ledger must not introduce again.
@@ -154,6 +157,10 @@ func (r *run) beginnings(ctx context.Context, sources map[string]string) (map[ba
 // hold notes that a partition still exists, and schedules its records from before the ledger. most is as for add.
 func (in *input) hold(s *plan.Source, held *emitter.Survey, b beginning, most int64) {
 	in.held[held.Partition] = *held
+	limit := batch.HeldWatermark{Source: s.ID, Time: txstate.NoTime}
+	if held.IsFile && s.Time != nil && s.Time.LatenessUnset && !slices.Contains(in.unsorted, limit) {
+		in.unsorted = append(in.unsorted, limit)
+	}
 	g := batch.Range{Partition: held.Partition, Start: held.Start, End: held.End, Identity: held.Identity, LeaderEpoch: batch.NoEpoch}
 	in.remaining = append(in.remaining, g)
 	if b.joins {
@@ -212,6 +219,7 @@ func (in *input) withSynthetic(recorded iter.Seq2[txstate.Entry, error]) iter.Se
 				e := txstate.Entry{
 					Txid: txid, Attempt: batch.Attempt{Epoch: 1, N: 1}, Time: in.clock, Seed: xxhash.Sum64String(txid.String()), Ranges: ph.rangesOf(i), Idle: in.idle,
 				}
+				e.HeldWatermarks = in.unsorted
 				if txid == 1 {
 					e.Joined, e.Statics = in.joined, in.tables
 				}

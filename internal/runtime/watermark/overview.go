@@ -51,6 +51,7 @@ func Restore(p *plan.Plan, positions []txstate.SavedPosition, last *txstate.Entr
 	t := New(p)
 	if last != nil {
 		t.Take(p, last.Watermarks)
+		t.Held = t.ofTimedSources(last.HeldWatermarks)
 	}
 	joined := map[batch.Partition]int64{}
 	for _, at := range positions {

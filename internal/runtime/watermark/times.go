@@ -21,6 +21,8 @@ type Times struct {
 	Marks []int64
 	// Cutoffs says how far the states of as-of lookups have been trimmed. Next leaves it unchanged.
 	Cutoffs plan.Cutoffs
+	// Held lists the watermarks that the batch has limited. They may be behind what Parts allows.
+	Held []batch.HeldWatermark
 	// absent holds the watermarks of sources that the plan lacks or that no longer have event time, in case they
 	// return. Every ledger entry repeats them, because a restart reads only the last entry.
 	absent []txstate.Watermark
@@ -67,6 +69,7 @@ func (t *Times) Next(p *plan.Plan, b *batch.Batch, seen []int64) *Times {
 	}
 	n := &Times{Parts: t.Parts.With(changed), Marks: slices.Clone(t.Marks), Cutoffs: t.Cutoffs, absent: t.absent, timed: timed}
 	silent := n.raise(p, IdlenessOf(b).lowestActive(n.Parts))
+	n.hold(b.HeldWatermarks, t, silent)
 	for _, a := range slices.Concat(b.Drain, b.Advanced) {
 		if i, ok := timed[a.Source]; ok {
 			n.Marks[i] = max(n.Marks[i], a.Time)
