@@ -31,6 +31,9 @@ type Env struct {
 	// Idle is how long a partition without new records holds the watermark back, if EventTime is set. One that is missing
 	// from Emitter.Status does not hold it back at all.
 	Idle time.Duration
+	// OrderMatters is set if a result depends on the order of the source's records, as the rows of a table do. If its
+	// partitions follow each other, as daily files do, the emitter should then plan them in that order.
+	OrderMatters bool
 	// Upsert is set for a sink that mirrors an updating stream. A batch then has at most one record for each key, and
 	// the order of its records has no meaning.
 	Upsert bool

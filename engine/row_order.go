@@ -89,6 +89,9 @@ func (o *sinkOrder) sorts(key []byte) bool {
 func (p *Pipeline) planOrder(pl *plan.Plan) {
 	o := &p.inflows.order
 	roworder.Analyze(p.orderSteps())
+	for _, s := range p.sources {
+		s.plan.OrderMatters = o.stepAt(&s.plan.Parallel).OrderMatters
+	}
 	o.byExchange = map[int]*roworder.Step{}
 	o.byStage = map[string]roworder.Emission{}
 	for i, e := range p.exchanges {

@@ -33,6 +33,8 @@ type Emitter struct {
 	// aligned is emitter.Env.Aligned. All files that have records are then open, and each may read one block ahead.
 	aligned bool
 	idle    time.Duration // emitter.Env.Idle
+	// inOrder makes each file wait for the records that the files before it had when they were found.
+	inOrder bool
 	// begun has the names of the files that earlier runs have read from. No pattern skips them. Open completes it,
 	// and from then on looking guards it.
 	begun map[string]bool
@@ -103,6 +105,7 @@ func newEmitter(id string, r *reading, env emitter.Env) *Emitter {
 		begun: map[string]bool{}, idle: env.Idle, pinned: map[*partition]*os.File{}, oldDirs: map[string][]string{},
 		unbegun: map[string]time.Time{},
 	}
+	e.inOrder = env.OrderMatters && !env.Aligned // a transaction needs all its files at once
 	e.work.L = &e.mu
 	e.cursors.most = r.files
 	e.ctx, e.cancel = context.WithCancel(context.Background())
@@ -171,14 +174,20 @@ func (e *Emitter) list(added []*partition) {
 	e.linkSequences()
 }
 
-// linkSequences links each file of a sequence to the one before it.
+// linkSequences links each file to the one before it, if it has to wait for that.
 func (e *Emitter) linkSequences() {
 	var prev *partition
 	for _, f := range e.order {
 		f.prev = nil
-		if prev != nil && (e.source.ordered || prev.id.Topic == f.id.Topic) {
+		f.precedes = false
+		switch {
+		case prev == nil:
+		case e.source.ordered || prev.id.Topic == f.id.Topic:
 			f.prev = prev
 			prev.leads = true
+		case e.inOrder:
+			f.prev = prev
+			prev.precedes = true
 		}
 		prev = f
 	}
@@ -196,7 +205,8 @@ func (e *Emitter) Partitions() []batch.Partition {
 }
 
 // Plan returns a range of the records that have been read ahead. If the files form a sequence, it returns no range for
-// a file until all earlier files have been planned to their ends.
+// a file until all earlier files have been planned to their ends. With emitter.Env.OrderMatters, the same holds for the
+// ends that they had when they were found.
 func (e *Emitter) Plan(p batch.Partition, from int64, limit emitter.Limit) (r batch.Range, ok bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -214,9 +224,9 @@ func (e *Emitter) Plan(p batch.Partition, from int64, limit emitter.Limit) (r ba
 			f.planned = r.End
 		}
 	}
-	f.through = due && f.exhausted()
+	f.through = due && (f.exhausted() || f.precedes && f.planned >= f.foundEnd)
 	freed := e.measure(f)
-	if due && (f.leads || e.aligned) && f.readable() && !f.open {
+	if due && (f.isAwaited() || e.aligned) && f.readable() && !f.open {
 		e.hold(f) // exceeds the limit on open files, which the files that wait for f may have reached
 		freed = -1
 	}
@@ -321,7 +331,7 @@ func (e *Emitter) Status() []emitter.Status {
 			st[i].Err = e.listErr
 		}
 		switch {
-		case f.prev == nil:
+		case f.prev == nil || f.prev.precedes:
 			current = i
 		case f.planned > 0 && (f.prev.through || e.order[current].planned == 0):
 			st[current].Dormant, current = true, i

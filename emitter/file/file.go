@@ -106,9 +106,9 @@ func (s Source) WithColumns(names ...string) Source {
 	return s
 }
 
-// OrderByName returns a source that reads its files as one sequence, in the byte order of their names. Order-dependent
-// functions then follow the names, and only the current file holds the watermark back. By default, files are read
-// side by side. Records that arrive for an earlier name are read when they arrive.
+// OrderByName returns a source that reads its files as one sequence, in the byte order of their names. Only the current
+// file then holds the watermark back. By default each file does, and files are read in that order only if a result
+// depends on it, as a table does. Records that arrive for an earlier name are read when they arrive.
 func (s Source) OrderByName() Source {
 	s.ordered = true
 	return s

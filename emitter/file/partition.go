@@ -67,9 +67,11 @@ type partition struct {
 	found    os.FileInfo // of the file in which the poller found the content of a rotated log
 
 	// These fields link the files of a sequence, in which a file is planned only after those before it.
-	prev    *partition
-	leads   bool // a later file waits for this one
-	through bool // this file and those before it are planned to their ends
+	prev  *partition
+	leads bool // a later file waits for this one
+	// precedes says that the next file waits only for the records below foundEnd. Each of the two holds the watermark.
+	precedes bool
+	through  bool // this file and those before it are planned as far as the next one waits for
 }
 
 // low returns the lowest offset that can be planned without reading the file again.
@@ -87,6 +89,9 @@ func (f *partition) isUnlisted() bool { return f.gone && !f.admitted }
 func (f *partition) readable() bool {
 	return f.admitted && !f.ended && !f.lost && f.failed == nil && f.trouble == nil
 }
+
+// isAwaited reports whether a later file waits for this one to be read.
+func (f *partition) isAwaited() bool { return f.leads || f.precedes && f.planned < f.foundEnd }
 
 // exhausted reports whether everything in the file has been planned.
 func (f *partition) exhausted() bool {

@@ -237,6 +237,7 @@ func (e *Emitter) discover(files []found, when occasion) error {
 		e.seen = map[string]os.FileInfo{}
 	}
 	var starts []batch.Position
+	isBlocked := false // an earlier name is still being written
 	for _, file := range files {
 		e.mu.Lock()
 		f := e.parts[e.partitionOf(file.name)]
@@ -246,11 +247,11 @@ func (e *Emitter) discover(files []found, when occasion) error {
 			waits = f != nil || temporary(file.path) || e.source.mayBeWrittenWhole(file.path)
 		} else if !unchanged(file.info, seen[file.path]) && e.source.writtenWhole(file.path) {
 			e.seen[file.path], waits = file.info, true
+		} else if isBlocked {
+			e.seen[file.path] = file.info // so that it need not be found unchanged again
 		}
-		if waits && e.source.ordered {
-			break
-		}
-		if waits {
+		isBlocked = isBlocked || waits && (e.source.ordered || e.inOrder)
+		if waits || isBlocked {
 			continue
 		}
 		if f == nil {

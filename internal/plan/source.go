@@ -34,6 +34,8 @@ type Source struct {
 	Partitioned bool
 	// ReadsFiles is set for a source of files in SQL or YAML. None of its records is a tombstone.
 	ReadsFiles bool
+	// OrderMatters says that a result depends on the order of the records with the same key, as a table's rows do.
+	OrderMatters bool
 	// OptionalColumns lists the columns that a CSV file may lack.
 	OptionalColumns []string
 	// OnBad is the policy for the source's bad records.

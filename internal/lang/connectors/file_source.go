@@ -54,8 +54,8 @@ func FileSourceSettings() []connector.Setting {
 func fileSequenceSettings() []connector.Setting {
 	return []connector.Setting{
 		{
-			Name: "order", Kind: connector.Enum, Enum: []string{"name"}, Default: "concurrent",
-			Doc: "Reads the files as one sequence.",
+			Name: "order", Kind: connector.Enum, Enum: []string{"name"}, Default: "by name if a result depends on it",
+			Doc: "Reads the files as one sequence, in which only the current file holds the watermark back.",
 		},
 		{
 			Name: "rotate", Kind: connector.Bool, Default: "rotation stops the run",

@@ -33,6 +33,7 @@ func Compile(logical *rel.Plan, names *catalog.Catalog) *plan.Plan {
 		src := names.Sources[s.Scan.Source].Connector
 		src.NewTask = func() plan.Task { return c.newTask(s) }
 		src.Parallel, src.Fields = s.Parallel, decode.FieldsOf(c.format(s.Scan), s.Scan.Columns)
+		src.OrderMatters = c.ordering.sources[s.Scan.Source].OrderMatters
 		if src.Received != nil {
 			c.replicate(&src, s, g)
 		}

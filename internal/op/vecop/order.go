@@ -14,6 +14,7 @@ import (
 // ordering describes a pipeline to package roworder, which decides where its rows need order keys. It is zero in queries
 // and in fills from stored rows.
 type ordering struct {
+	sources   map[string]*roworder.Step
 	operators map[*stages.Operator]*roworder.Step
 	sinks     map[string]*sinkOrder
 }
@@ -47,8 +48,10 @@ func newOrdering(g *stages.Graph, sinks []*catalog.Sink) ordering {
 			o.connect(from, stage)
 		}
 	}
+	o.sources = map[string]*roworder.Step{}
 	for _, s := range g.Sources {
-		add(new(roworder.Step), s)
+		o.sources[s.Scan.Source] = new(roworder.Step)
+		add(o.sources[s.Scan.Source], s)
 	}
 	for _, x := range g.Operators {
 		add(o.operators[x], x.Next)

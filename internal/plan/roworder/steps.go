@@ -23,6 +23,8 @@ type Step struct {
 	Carries bool
 	// Causes lists why the order of its input can still depend on batch boundaries.
 	Causes []string
+	// OrderMatters says that the step's rows reach one that needs KeyOrder, in the order in which this step emits them.
+	OrderMatters bool
 
 	in, out flow
 	// ranked says that an updater in time order breaks ties by the origins of the step's results.
@@ -120,6 +122,10 @@ func Analyze(steps []*Step) {
 		s.ranked = false
 	}
 	for _, s := range slices.Backward(steps) {
+		needsOrder := s.Needs == KeyOrder || s.OrderMatters && s.Emits.inherits()
+		for _, from := range s.Inputs {
+			from.OrderMatters = from.OrderMatters || needsOrder
+		}
 		if !s.TakesKeys() {
 			continue
 		}

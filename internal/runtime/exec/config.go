@@ -175,7 +175,7 @@ func (c *Config) newEmitter(s *plan.Source) (emitter.Emitter, error) {
 	aligned := slices.ContainsFunc(c.Plan.Transactions, func(t *plan.Transactions) bool { return t.Commits == s.ID || t.Sources[s.ID] != nil })
 	env := plan.Env{
 		Logger: c.Logger.With("source", s.ID), Buffer: c.Limits.Fetched / int64(len(c.Plan.Sources)),
-		Aligned: aligned, EventTime: s.Time != nil,
+		Aligned: aligned, EventTime: s.Time != nil, OrderMatters: s.OrderMatters,
 	}
 	if s.Time != nil {
 		env.Idle = idleTimeout(s.Time)

@@ -56,14 +56,16 @@ func (p *planner) leaveOutRanges(b *batch.Batch) {
 	}
 }
 
-// sortByTurn puts the ranges of the partitions first that have waited longest. The files of a sequence keep their
-// order.
+// sortByTurn puts the ranges of the partitions first that have waited longest. Files that must be applied in the
+// order of their names keep it.
 func (p *planner) sortByTurn(em emitter.Emitter, ranges []batch.Range) {
-	if slices.ContainsFunc(em.Status(), func(st emitter.Status) bool { return st.Dormant }) {
-		return
-	}
+	orderMatters := p.plan.Sources[p.program.SourceAt[em.ID()]].OrderMatters
+	all := em.Status()
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if slices.ContainsFunc(all, func(st emitter.Status) bool { return st.Dormant || orderMatters && p.isBeforeFoundEnd(st) }) {
+		return
+	}
 	sorting.Stable(ranges, func(a, b batch.Range) int {
 		return p.cursors[a.Partition].quietSince.Compare(p.cursors[b.Partition].quietSince)
 	})

@@ -32,6 +32,9 @@ type input struct {
 	// unsorted has a limit for each source of files without a lateness. It holds the watermark in all synthetic batches.
 	unsorted []batch.HeldWatermark
 
+	// inOrder has the sources of files with plan.Source.OrderMatters.
+	inOrder map[string]bool
+
 	// remaining has the offsets of each held partition, in partition order.
 	remaining []batch.Range
 	// mirrored has the partitions that addMirrored has added, which the ledger must not introduce again.
@@ -41,7 +44,7 @@ type input struct {
 }
 
 // phase is a set of ranges that are read together. Each batch reads the same fraction of every range, which keeps their
-// event times close to each other.
+// event times close to each other. The files of a source whose order matters count as one range.
 type phase struct {
 	ranges  []batch.Range
 	batches int64
@@ -53,7 +56,7 @@ const syntheticRecords = 20_000
 
 // survey queries the sources for the offsets that they still hold, and plans the synthetic batches.
 func (r *run) survey(ctx context.Context, how *Filling, tables []txstate.StaticVersion, early []string) (*input, error) {
-	in := &input{held: map[batch.Partition]emitter.Survey{}, tables: tables, clock: r.firstTime(ctx)}
+	in := &input{held: map[batch.Partition]emitter.Survey{}, inOrder: map[string]bool{}, tables: tables, clock: r.firstTime(ctx)}
 	if r.first > 1 {
 		in.phases[1].batches = 1 // at least one, to introduce the partitions and static tables
 		how.Note(fmt.Sprintf("the ledger begins at txid %d: earlier input is read in different batches, without the imports, resets and deletions of keys of that time; "+
@@ -104,6 +107,12 @@ func (r *run) survey(ctx context.Context, how *Filling, tables []txstate.StaticV
 	in.early = map[batch.Partition]bool{}
 	for _, at := range r.positionsOf(how.Sources, early...) {
 		in.readEarly(at, begins[at.Partition], cmp.Or(r.plan.Batch.MaxRecords, syntheticRecords))
+	}
+	for i := range in.phases {
+		ph := &in.phases[i]
+		for _, total := range ph.totals(in.inOrder) { // order: a maximum
+			ph.batches = max(ph.batches, (total-1)/cmp.Or(r.plan.Batch.MaxRecords, syntheticRecords)+1)
+		}
 	}
 	return in, nil
 }
@@ -157,6 +166,7 @@ func (r *run) beginnings(ctx context.Context, sources map[string]string) (map[ba
 // hold notes that a partition still exists, and schedules its records from before the ledger. most is as for add.
 func (in *input) hold(s *plan.Source, held *emitter.Survey, b beginning, most int64) {
 	in.held[held.Partition] = *held
+	in.inOrder[s.ID] = held.IsFile && s.OrderMatters
 	limit := batch.HeldWatermark{Source: s.ID, Time: txstate.NoTime}
 	if held.IsFile && s.Time != nil && s.Time.LatenessUnset && !slices.Contains(in.unsorted, limit) {
 		in.unsorted = append(in.unsorted, limit)
@@ -195,11 +205,34 @@ func (in *input) addTo(ph *phase, g batch.Range, most int64) {
 // batches returns the number of synthetic batches.
 func (in *input) batches() int64 { return in.phases[0].batches + in.phases[1].batches }
 
-// rangesOf returns the ranges that the i-th batch of the phase reads.
-func (ph *phase) rangesOf(i int64) (ranges []txstate.RangeEntry) {
+// totals returns the number of offsets that the phase reads from each of the given sources.
+func (ph *phase) totals(sources map[string]bool) map[string]int64 {
+	totals := map[string]int64{}
 	for _, g := range ph.ranges {
-		each, rest := (g.End-g.Start)/ph.batches, (g.End-g.Start)%ph.batches
-		g.Start, g.End = g.Start+each*i+rest*i/ph.batches, g.Start+each*(i+1)+rest*(i+1)/ph.batches
+		if sources[g.Source] {
+			totals[g.Source] += g.End - g.Start
+		}
+	}
+	return totals
+}
+
+// readBefore returns how many of n offsets the batches before the i-th read.
+func (ph *phase) readBefore(i, n int64) int64 { return n/ph.batches*i + n%ph.batches*i/ph.batches }
+
+// rangesOf returns the ranges that the i-th batch of the phase reads. inOrder is input.inOrder.
+func (ph *phase) rangesOf(i int64, inOrder map[string]bool) (ranges []txstate.RangeEntry) {
+	totals := ph.totals(inOrder)
+	earlier := map[string]int64{} // by source: the offsets in the files before the current one
+	for _, g := range ph.ranges {
+		size := g.End - g.Start
+		total, skipped := size, int64(0)
+		if inOrder[g.Source] {
+			total = totals[g.Source]
+			skipped = earlier[g.Source]
+			earlier[g.Source] += size
+		}
+		g.End = g.Start + min(ph.readBefore(i+1, total)-skipped, size)
+		g.Start += max(ph.readBefore(i, total)-skipped, 0)
 		if g.Start < g.End {
 			ranges = append(ranges, txstate.RangeEntry{Range: g})
 		}
@@ -217,7 +250,7 @@ func (in *input) withSynthetic(recorded iter.Seq2[txstate.Entry, error]) iter.Se
 			for i := range ph.batches {
 				txid++
 				e := txstate.Entry{
-					Txid: txid, Attempt: batch.Attempt{Epoch: 1, N: 1}, Time: in.clock, Seed: xxhash.Sum64String(txid.String()), Ranges: ph.rangesOf(i), Idle: in.idle,
+					Txid: txid, Attempt: batch.Attempt{Epoch: 1, N: 1}, Time: in.clock, Seed: xxhash.Sum64String(txid.String()), Ranges: ph.rangesOf(i, in.inOrder), Idle: in.idle,
 				}
 				e.HeldWatermarks = in.unsorted
 				if txid == 1 {

@@ -7,6 +7,11 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/codec"
+	"github.com/tridentd/tridentd/emitter/file"
+	"github.com/tridentd/tridentd/engine"
 )
 
 // exportByShop returns a sale in each hour of a day for each of three shops, and a last line that closes the day.
@@ -80,4 +85,48 @@ func TestAnUnsortedFileIsRebuiltAfterTheLedgerIsTrimmed(t *testing.T) {
 	p.continuesWith("a,24 b,24 c,24")
 	p.command("migrate", "--rebuild-all", "--from-input", "--yes").succeeds()
 	p.continuesWith("a,24 b,24 c,24")
+}
+
+// withDailyPrices writes six files, more than are open at a time. Each is shorter than the one before, and sets the price
+// of the key a to its own number in its last line.
+func (p *project) withDailyPrices() *project {
+	for day := 1; day <= 6; day++ {
+		text := strings.Repeat(`{"k":"b","n":0}`+"\n", 60-10*day) + fmt.Sprintf(`{"k":"a","n":%d}`, day)
+		if day > 1 { // the first has no last line end
+			text += "\n"
+		}
+		p.write(fmt.Sprintf("days/%d.jsonl", day), text)
+	}
+	return p
+}
+
+func TestFilesAreAppliedInTheOrderOfTheirNames(t *testing.T) {
+	t.Parallel()
+	inSQL := newProject(t, "p.sql", "SET batch.max_records = 10;"+shortLedger+`
+CREATE TABLE prices (k text PRIMARY KEY, n int) WITH (connector = 'file', paths = 'days', format = 'json');
+CREATE MATERIALIZED VIEW totals AS SELECT k, sum(n) AS n FROM prices GROUP BY k;`)
+	inYAML := newProject(t, "p.yaml", `pipeline: p
+batch: {max_records: 10}
+sources:
+  prices: {file: {paths: [days]}, decode: json, types: {k: string, n: int}}
+streams:
+  totals: {from: prices, steps: [{repartition: {into: 2}}, {group_by: [k]}, {aggregate: {n: last(n)}}]}
+`)
+	type price struct {
+		K string
+		N int64
+	}
+	inGo := projectInGo(t)
+	pipeline := inGo.rewrite(engine.WithBatching(engine.Batching{MaxRecords: 10}))
+	prices := engine.From(pipeline, "prices", file.Paths(inGo.path("days")), codec.JSON[price]())
+	byKey := engine.GroupBy(prices, func(v price) string { return v.K }, "k")
+	engine.Aggregate(byKey, "totals", agg.LastOf("n", func(v price) int64 { return v.N }))
+
+	for _, p := range []*project{inSQL, inYAML, inGo} {
+		p.withDailyPrices().continuesWith("a,6 b,0")
+		p.write("days/5.jsonl", strings.Repeat(`{"k":"b","n":0}`+"\n", 10)+`{"k":"a","n":5}`+"\n"+`{"k":"b","n":7}`+"\n")
+		p.continuesWith("a,6 b,7")
+		p.command("migrate", "--rebuild-all", "--from-input", "--yes").succeeds()
+		p.continuesWith("a,6 b,7")
+	}
 }
