@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 
 	"github.com/cespare/xxhash/v2"
@@ -16,7 +15,6 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/internal/base/logging"
 	"github.com/tridentd/tridentd/internal/client/archive"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -261,21 +259,21 @@ func TestOneDeletedFileOfASinkStaysInMemory(t *testing.T) {
 	}
 }
 
-func TestOverwriteOfArchivedFilesGetsAWarning(t *testing.T) {
+func TestOverwriteOfArchivedFilesIsRefused(t *testing.T) {
 	for name, c := range map[string]struct {
 		archived, kept, added string
-		warnings              int32
+		stops                 bool
 	}{
-		"a partition":              {"t/d=1/a", "t/d=2/a", "t/d=1/part-0", 1},
-		"the table":                {"t/d=1/a", "", "t/d=2/part-0", 1},
-		"a later marker":           {"t/d=1/a", "t/d=2/a", "t/d=1/c t/_SUCCESS", 1},
-		"after an empty file":      {"t/d=1/empty t/d=1/z", "t/d=2/a", "t/d=1/part-0", 1},
-		"after a subdirectory":     {"t/sub/a t/z", "", "t/part-0", 1},
-		"the oldest file":          {"t/d=1/a", "t/d=1/b", "t/d=1/part-0", 0},
-		"a partition of like name": {"t/d=10/a", "t/d=2/a", "t/d=1/part-0", 0},
-		"only an empty file":       {"t/d=1/empty", "t/d=2/a", "t/d=1/part-0", 0},
-		"only a subdirectory":      {"t/sub/a", "", "t/part-0", 0},
-		"files of no job":          {"t/d=1/a", "t/d=2/a", "t/d=1/c", 0},
+		"a partition":              {"t/d=1/a", "t/d=2/a", "t/d=1/part-0", true},
+		"the table":                {"t/d=1/a", "", "t/d=2/part-0", true},
+		"a later marker":           {"t/d=1/a", "t/d=2/a", "t/d=1/c t/_SUCCESS", true},
+		"after an empty file":      {"t/d=1/empty t/d=1/z", "t/d=2/a", "t/d=1/part-0", true},
+		"after a subdirectory":     {"t/sub/a t/z", "", "t/part-0", true},
+		"the oldest file":          {"t/d=1/a", "t/d=1/b", "t/d=1/part-0", false},
+		"a partition of like name": {"t/d=10/a", "t/d=2/a", "t/d=1/part-0", false},
+		"only an empty file":       {"t/d=1/empty", "t/d=2/a", "t/d=1/part-0", false},
+		"only a subdirectory":      {"t/sub/a", "", "t/part-0", false},
+		"files of no job":          {"t/d=1/a", "t/d=2/a", "t/d=1/c", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := logDir{t, t.TempDir()}
@@ -297,24 +295,20 @@ func TestOverwriteOfArchivedFilesGetsAWarning(t *testing.T) {
 				create(name)
 				saved[part(name)] = batch.Position{Partition: part(name), Next: 1}
 			}
-			var warnings atomic.Int32
-			start := func() *run {
-				em := open(t, d.dir, emitter.Lines, "t")
-				em.log = logging.Attach(em.log, func(logging.Warning) { warnings.Add(1) })
-				r, err := a.begin(t, em, saved)
-				d.must(err)
-				return r
-			}
-			r := start()
+			r, err := a.begin(t, open(t, d.dir, emitter.Lines, "t"), saved)
+			d.must(err)
 			for name := range strings.FieldsSeq(c.added) {
 				create(name)
 				r.em.pollOnce()
 			}
+			running := r.em.Err()
 			r.close()
-			running := warnings.Swap(0)
-			start().close()
-			if resumed := warnings.Load(); running != c.warnings || resumed != c.warnings {
-				t.Errorf("%d warnings in a run and %d between two, want %d", running, resumed, c.warnings)
+			r, resumed := a.begin(t, open(t, d.dir, emitter.Lines, "t"), saved)
+			if resumed == nil {
+				r.close()
+			}
+			if !isOverwrite(running, c.stops) || !isOverwrite(resumed, c.stops) {
+				t.Errorf("%v in a run and %v between two, want a stop: %v", running, resumed, c.stops)
 			}
 		})
 	}

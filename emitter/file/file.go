@@ -122,7 +122,7 @@ func (s Source) OrderByName() Source {
 // Each generation of a log is a partition with the log's name and the next number.
 //
 // Without a call to Rotate, a new file stops the pipeline if it repeats the records of a file that is gone, or of a
-// file with a related name.
+// file with a related name. So do the files of a job that has overwritten its directory.
 func (s Source) Rotate(follow bool) Source {
 	s.rotation = ignoreRotation
 	if follow {

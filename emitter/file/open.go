@@ -70,9 +70,8 @@ func (e *Emitter) find(ctx context.Context, saved []batch.Position, first bool) 
 		return err
 	}
 	e.warnOfIgnoredLogs()
-	if err := e.warnOfStaleRows(ctx, files); err != nil {
-		return err
-	}
+	e.warnOfSkipped(files)
+	refusal := e.refuseOverwritten(ctx, files)
 	if len(files) == 0 {
 		e.log.Warn("no file matches", "paths", e.source.globs, "dir", e.dir)
 	}
@@ -88,6 +87,7 @@ func (e *Emitter) find(ctx context.Context, saved []batch.Position, first bool) 
 		e.bind(files)
 		err = e.refuseRotated(ctx, e.fresh)
 	}
+	err = cmp.Or(refusal, err)
 	e.replaying = len(saved) == 0 && !first
 	if err != nil && e.replaying && batch.KindOf(err) == batch.Permanent {
 		e.refused, e.fresh = err, nil

@@ -11,7 +11,6 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
-	"github.com/tridentd/tridentd/internal/base/logging"
 )
 
 // tree returns a directory with the named files. Each has its name as its only line.
@@ -167,26 +166,20 @@ func TestIcebergTablesAreDetected(t *testing.T) {
 	}
 }
 
-func TestAnOverwriteGetsAWarning(t *testing.T) {
+func TestAnOverwriteIsRefused(t *testing.T) {
 	for name, c := range map[string]struct {
 		removed, added string
-		warnings       int
+		stops          bool
 	}{
-		"a partition":          {"d=1/a d=1/b", "d=1/part-0", 1},
-		"the table":            {"d=1/a d=1/b d=2/a", "c _SUCCESS", 1},
-		"the oldest file":      {"d=1/a", "d=1/part-0 _SUCCESS", 0},
-		"the oldest partition": {"d=1/a d=1/b", "d=2/part-0 _SUCCESS", 0},
-		"files of no job":      {"d=1/a d=1/b d=2/a", "d=1/c", 0},
+		"a partition":          {"d=1/a d=1/b", "d=1/part-0", true},
+		"the table":            {"d=1/a d=1/b d=2/a", "c _SUCCESS", true},
+		"the oldest file":      {"d=1/a", "d=1/part-0 _SUCCESS", false},
+		"the oldest partition": {"d=1/a d=1/b", "d=2/part-0 _SUCCESS", false},
+		"files of no job":      {"d=1/a d=1/b d=2/a", "d=1/c", false},
 	} {
 		files := []string{"t/d=1/a", "t/d=1/b", "t/d=2/a"}
 		dir := tree(t, files...)
-		warnings := make(chan logging.Warning, 8)
-		watched := func() *Emitter {
-			em := open(t, dir, emitter.Lines, "t")
-			em.log = logging.Attach(em.log, func(w logging.Warning) { warnings <- w })
-			return em
-		}
-		em := watched()
+		em := open(t, dir, emitter.Lines, "t")
 		r := mustBegin(t, em, nil)
 		for _, file := range files {
 			r.want(part(file), file)
@@ -200,11 +193,19 @@ func TestAnOverwriteGetsAWarning(t *testing.T) {
 			appendFile(t, filepath.Join(dir, "t", file), "row\n")
 			em.pollOnce()
 		}
+		running := em.Err()
 		r.close()
-		running := len(warnings)
-		mustBegin(t, watched(), r.at).close()
-		if resumed := len(warnings) - running; running != c.warnings || resumed != c.warnings {
-			t.Errorf("%s: %d warnings in a run and %d between two, want %d", name, running, resumed, c.warnings)
+		r, resumed := begin(t, open(t, dir, emitter.Lines, "t"), r.at)
+		if resumed == nil {
+			r.close()
+		}
+		if !isOverwrite(running, c.stops) || !isOverwrite(resumed, c.stops) {
+			t.Errorf("%s: %v in a run and %v between two, want a stop: %v", name, running, resumed, c.stops)
 		}
 	}
+}
+
+// isOverwrite reports whether err is the error for an overwritten directory if one is wanted, and otherwise nil.
+func isOverwrite(err error, wanted bool) bool {
+	return wanted && batch.CodeOf(err) == batch.CodeFileChanged || !wanted && err == nil
 }

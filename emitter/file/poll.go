@@ -101,7 +101,8 @@ func (e *Emitter) look(when occasion) (files []found, settled bool, err error) {
 	if err != nil {
 		return files, false, err
 	}
-	if err := e.warnOfStaleRows(e.ctx, files); err != nil {
+	e.warnOfSkipped(files)
+	if err := e.refuseOverwritten(e.ctx, files); err != nil {
 		return files, false, err
 	}
 	if e.rotates() {

@@ -2,67 +2,72 @@ package file
 
 import (
 	"context"
+	"errors"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/logging"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/format/hive"
 )
 
-// A source never retracts the rows that it has read from a file. The functions here log a warning when such rows may
-// not belong to the table, for example because a job has overwritten its directory.
+// A source never retracts the rows that it has read from a file. The functions here detect that such rows may not belong
+// to the table, for example because a job has overwritten its directory.
 
-// staleRows is the state of those warnings.
+// staleRows is the state of those checks.
 type staleRows struct {
-	replacement       string // the latest result of findReplacement; its job may not have written _SUCCESS yet
-	warnedOfSkipped   bool
-	warnedOfOverwrite bool
+	replacement     found // the latest result of findReplacement; its job may not have written _SUCCESS yet
+	warnedOfSkipped bool
 }
 
 func (e *Emitter) warn(about, text string, remedy phrase.Phrase) {
 	logging.Warn(e.log, logging.Warning{Subject: "source " + e.id + ", " + about, Text: text, Remedy: remedy})
 }
 
-// warnOfStaleRows warns about skipped files that are still read, and about overwritten directories. It must be called
-// with the current files, before the new ones among them are added.
-func (e *Emitter) warnOfStaleRows(ctx context.Context, files []found) error {
-	s := &e.stale
-	if i := slices.IndexFunc(files, func(f found) bool { return f.skipped }); i >= 0 && !s.warnedOfSkipped {
-		s.warnedOfSkipped = true
+// warnOfSkipped warns about skipped files that are still read.
+func (e *Emitter) warnOfSkipped(files []found) {
+	if i := slices.IndexFunc(files, func(f found) bool { return f.skipped }); i >= 0 && !e.stale.warnedOfSkipped {
+		e.stale.warnedOfSkipped = true
 		e.warn("skipped file", files[i].name+" is hidden, uncommitted or replaced, but is still read, because the store has "+
 			"a position in it", phrase.Of("if its rows do not belong in the results, %s", cmdline.StartOver))
 	}
-	if s.warnedOfOverwrite || e.rotates() {
+}
+
+// refuseOverwritten fails if a job has replaced the files of a directory that has been read. It must be called with the
+// current files, before the new ones among them are added.
+func (e *Emitter) refuseOverwritten(ctx context.Context, files []found) error {
+	if e.source.rotation != refuseRotation {
 		return nil
 	}
-	path, err := e.findReplacement(ctx, files)
+	file, err := e.findReplacement(ctx, files)
 	if err != nil {
 		return err
 	}
-	if path != "" {
-		s.replacement = path
+	if file.path != "" {
+		e.stale.replacement = file
 	}
-	if s.replacement != "" && hive.IsJobOutput(s.replacement) {
-		s.warnedOfOverwrite = true
-		e.warn("overwritten directory", "files that have been read are gone, and new ones such as "+s.replacement+
-			" have taken their place; the results have the rows of both",
-			phrase.Of("if the new rows replace the old ones, let the job only append, and %s", cmdline.StartOver))
+	file = e.stale.replacement
+	if file.path == "" || !hive.IsJobOutput(file.path) {
+		return nil
 	}
-	return nil
+	return file.located("open", e.partitionOf(file.name), batch.NoOffset, phrase.NewError(batch.Permanent, batch.CodeFileChanged, "open",
+		errors.New("a job has overwritten this file's directory, whose earlier files have been read; the rows of both would count"),
+		phrase.Of("if the new files only add rows, %s; if they replace the old ones, compute the results again: %s",
+			phrase.Set(rotateOff), cmdline.StartOver)))
 }
 
-// findReplacement looks for a table or partition directory in which all files that were read are gone. It returns the
-// path of a new file there, or "". Removing only the oldest files does not count as an overwrite.
-func (e *Emitter) findReplacement(ctx context.Context, files []found) (string, error) {
+// findReplacement looks for a table or partition directory in which all files that were read are gone. It returns a
+// new file there, or the zero value. Removing only the oldest files does not count as an overwrite.
+func (e *Emitter) findReplacement(ctx context.Context, files []found) (found, error) {
 	added, lost, kept := e.compareDirs(files)
 	isEmptied := func(dir string) bool { return lost[dir] && !kept[dir] }
 	sought := map[string]bool{}
 	for _, file := range added {
 		if slices.ContainsFunc(hive.DirsOf(file.path), isEmptied) {
-			return file.path, nil
+			return file, nil
 		}
 		for _, dir := range hive.DirsOf(file.name) {
 			if sought[dir] || kept[resolve(e.dir, dir)] {
@@ -70,15 +75,16 @@ func (e *Emitter) findReplacement(ctx context.Context, files []found) (string, e
 			}
 			sought[dir] = true
 			if has, err := e.hasArchivedIn(ctx, dir); has || err != nil {
-				return file.path, err
+				return file, err
 			}
 		}
 	}
-	return "", nil
+	return found{}, nil
 }
 
 // compareDirs returns the new files. If there are any, it also returns the paths of the directories that have lost a
-// file which was read, and of those that have kept a file. It does not consult the archive.
+// file which was read, and of those that have kept a file. A file that a job has marked as replaced counts as lost. It does not
+// consult the archive.
 func (e *Emitter) compareDirs(files []found) (added []found, lost, kept map[string]bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -90,13 +96,13 @@ func (e *Emitter) compareDirs(files []found) (added []found, lost, kept map[stri
 	if len(added) == 0 {
 		return nil, nil, nil
 	}
-	present := infosByPath(files)
+	present := infosByPath(slices.DeleteFunc(slices.Clone(files), func(file found) bool { return file.skipped }))
 	lost, kept = map[string]bool{}, map[string]bool{}
 	for _, f := range e.parts { // order: sets are made
 		for _, dir := range hive.DirsOf(f.path) {
 			if present[f.path] != nil {
 				kept[dir] = true
-			} else if f.planned > 0 || f.next > 0 {
+			} else if (f.planned > 0 || f.next > 0) && e.source.matches(f.name) {
 				lost[dir] = true
 			}
 		}

@@ -59,7 +59,7 @@ func fileSequenceSettings() []connector.Setting {
 		},
 		{
 			Name: "rotate", Kind: connector.Bool, Default: "rotation stops the run",
-			Doc: "Follows log rotation by content.",
+			Doc: "Follows log rotation by content. With `false`, every new file name is new content, also in an overwritten directory.",
 		},
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/engine"
@@ -129,4 +130,37 @@ streams:
 		p.command("migrate", "--rebuild-all", "--from-input", "--yes").succeeds()
 		p.continuesWith("a,6 b,7")
 	}
+}
+
+const countingALake = `CREATE TABLE t (k text) WITH (connector = 'file', paths = 'lake', format = 'json');
+CREATE MATERIALIZED VIEW totals AS SELECT k, count(*) AS n FROM t GROUP BY k;`
+
+func TestRemediesForAnOverwrittenDirectory(t *testing.T) {
+	t.Parallel()
+	overwritten := func() (*project, outcome) {
+		p := newProject(t, "p.sql", countingALake)
+		p.write("lake/day=1/part-0-first.json", events("ab"))
+		p.continuesWith("a,1 b,1")
+		p.remove("lake")
+		p.write("lake/day=1/part-0-second.json", events("bc"))
+		return p, p.run().fails(batch.CodeFileChanged).says("part-0-second.json").says("rotate = false")
+	}
+	p, stop := overwritten()
+	stop.follow("(?:migrate|run)").succeeds()
+	p.continuesWith("b,1 c,1")
+
+	p, _ = overwritten()
+	p.edit("format = 'json'", "format = 'json', rotate = false")
+	p.continuesWith("a,1 b,2 c,1")
+}
+
+func TestAnOverwriteOnDatabricksStops(t *testing.T) {
+	t.Parallel()
+	p := newProject(t, "p.sql", countingALake)
+	p.write("lake/part-0-tid-1-a.json", events("ab"))
+	p.write("lake/_committed_1", `{"added":["part-0-tid-1-a.json"]}`)
+	p.continuesWith("a,1 b,1")
+	p.write("lake/part-0-tid-2-b.json", events("bc"))
+	p.write("lake/_committed_2", `{"added":["part-0-tid-2-b.json"],"removed":["part-0-tid-1-a.json"]}`)
+	p.run().fails(batch.CodeFileChanged).says("overwritten")
 }
