@@ -50,6 +50,8 @@ type Source struct {
 	earlier   []Container // the revisions before it
 	ordered   bool
 	rotation  rotation
+
+	ignoresLog bool
 	tuning
 }
 
@@ -128,6 +130,14 @@ func (s Source) Rotate(follow bool) Source {
 	if follow {
 		s.rotation = followRotation
 	}
+	return s
+}
+
+// IgnoreTableLog returns a source whose paths may select files within a table of Delta Lake, Hudi, Iceberg or Spark's
+// streaming sink. It then also reads the files that the table has replaced or not committed. By default, such a path is
+// refused.
+func (s Source) IgnoreTableLog() Source {
+	s.ignoresLog = true
 	return s
 }
 

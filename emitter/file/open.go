@@ -69,9 +69,8 @@ func (e *Emitter) find(ctx context.Context, saved []batch.Position, first bool) 
 	if err != nil {
 		return err
 	}
-	e.warnOfIgnoredLogs()
 	e.warnOfSkipped(files)
-	refusal := e.refuseOverwritten(ctx, files)
+	refusal := cmp.Or(e.refuseIgnoredLogs(), e.refuseOverwritten(ctx, files))
 	if len(files) == 0 {
 		e.log.Warn("no file matches", "paths", e.source.globs, "dir", e.dir)
 	}

@@ -3,6 +3,7 @@ package file
 import (
 	"context"
 	"errors"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -110,13 +111,20 @@ func (e *Emitter) compareDirs(files []found) (added []found, lost, kept map[stri
 	return added, lost, kept
 }
 
-func (e *Emitter) warnOfIgnoredLogs() {
+// refuseIgnoredLogs fails if a path selects files within a table whose log says which of them count.
+func (e *Emitter) refuseIgnoredLogs() error {
+	if e.source.ignoresLog {
+		return nil
+	}
 	for _, glob := range e.source.globs {
 		if log := ignoredLog(e.dir, glob); log != "" {
-			e.warn("path "+glob, "it bypasses the table's log "+log+", so replaced and uncommitted files are read too",
-				phrase.Plain("for Spark's streaming sink, name the table's own directory; export other tables to plain files"))
+			return misconfigured(
+				fmt.Errorf("the path %s bypasses the table's log %s, so replaced and uncommitted files would be read too", glob, log),
+				phrase.Of("for Spark's streaming sink, name the table's own directory; export other tables to plain files; "+
+					"to read all matching files anyway, %s", phrase.Set(ignoreLogSetting)))
 		}
 	}
+	return nil
 }
 
 // ignoredLog returns the path of a table's transaction log if glob selects files within that table, and so bypasses the

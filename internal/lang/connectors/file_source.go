@@ -47,6 +47,10 @@ func FileSourceSettings() []connector.Setting {
 		},
 		{Name: "optional_columns", Kind: connector.List, Item: texts, Doc: "CSV: columns that are null if missing."},
 		choice("layout", "JSON: how values are arranged.", "lines", "array", "values"),
+		{
+			Name: "ignore_table_log", Kind: connector.Bool, Default: "false",
+			Doc: "Allows a pattern within a table that has a log, such as Delta Lake's. Replaced and uncommitted files then count too.",
+		},
 	}
 }
 
@@ -75,6 +79,9 @@ func NewFileSource(v connector.Value) (file.Source, error) {
 	src := file.Paths(v.Get("paths").Texts()...).WithFormat(format).WithColumns(v.Get("columns").Texts()...)
 	if v.Get("order").Set {
 		src = src.OrderByName()
+	}
+	if v.Get("ignore_table_log").Bool {
+		src = src.IgnoreTableLog()
 	}
 	if rotate := v.Get("rotate"); rotate.Set {
 		src = src.Rotate(rotate.Bool)

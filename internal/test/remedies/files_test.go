@@ -164,3 +164,14 @@ func TestAnOverwriteOnDatabricksStops(t *testing.T) {
 	p.write("lake/_committed_2", `{"added":["part-0-tid-2-b.json"],"removed":["part-0-tid-1-a.json"]}`)
 	p.run().fails(batch.CodeFileChanged).says("overwritten")
 }
+
+func TestRemedyForAPatternWithinATableWithALog(t *testing.T) {
+	t.Parallel()
+	p := newProject(t, "p.sql", countingALake)
+	p.edit("'lake'", "'lake/*.json'")
+	p.write("lake/part-0.json", events("ab"))
+	p.write("lake/_delta_log/0.json", "{}")
+	p.run().fails(batch.CodeConfiguration).says("ignore_table_log")
+	p.edit("format = 'json'", "format = 'json', ignore_table_log = true")
+	p.continuesWith("a,1 b,1")
+}
