@@ -52,7 +52,7 @@ func TestNoRecordOfAnUnsortedFileIsLate(t *testing.T) {
 			}
 			p.continuesWith("a,24 b,24 c,24")
 			p.hasRejected("")
-			p.command("migrate", "--rebuild-all", "--yes").succeeds()
+			p.command("migrate", "--rebuild", "all").succeeds()
 			p.continuesWith("a,24 b,24 c,24")
 		})
 	}
@@ -64,9 +64,9 @@ func TestTheWatermarkOfAnUnsortedFileRisesInSteps(t *testing.T) {
 	p.write("in.jsonl", exportByShop())
 	p.continuesWith("a,24 b,24 c,24")
 	marks := map[string]bool{}
-	for entries := json.NewDecoder(strings.NewReader(p.command("ledger", "--format", "json").succeeds().out)); entries.More(); {
-		var e struct{ Watermarks []struct{ Time string } }
-		p.check(entries.Decode(&e))
+	var entries []struct{ Watermarks []struct{ Time string } }
+	p.check(json.Unmarshal([]byte(p.command("ledger", "--format", "json").succeeds().out), &entries))
+	for _, e := range entries {
 		for _, w := range e.Watermarks {
 			marks[w.Time] = true
 		}
@@ -84,7 +84,7 @@ func TestAnUnsortedFileIsRebuiltAfterTheLedgerIsTrimmed(t *testing.T) {
 	p.write("in.jsonl", exportByShop())
 	p.continuesWith("a,24 b,24 c,24")
 	p.continuesWith("a,24 b,24 c,24")
-	p.command("migrate", "--rebuild-all", "--from-input", "--yes").succeeds()
+	p.command("migrate", "--rebuild", "all", "--from-input").succeeds()
 	p.continuesWith("a,24 b,24 c,24")
 }
 
@@ -127,7 +127,7 @@ streams:
 		p.withDailyPrices().continuesWith("a,6 b,0")
 		p.write("days/5.jsonl", strings.Repeat(`{"k":"b","n":0}`+"\n", 10)+`{"k":"a","n":5}`+"\n"+`{"k":"b","n":7}`+"\n")
 		p.continuesWith("a,6 b,7")
-		p.command("migrate", "--rebuild-all", "--from-input", "--yes").succeeds()
+		p.command("migrate", "--rebuild", "all", "--from-input").succeeds()
 		p.continuesWith("a,6 b,7")
 	}
 }
@@ -143,14 +143,14 @@ func TestRemediesForAnOverwrittenDirectory(t *testing.T) {
 		p.continuesWith("a,1 b,1")
 		p.remove("lake")
 		p.write("lake/day=1/part-0-second.json", events("bc"))
-		return p, p.run().fails(batch.CodeFileChanged).says("part-0-second.json").says("rotate = false")
+		return p, p.run().fails(batch.CodeFileChanged).says("part-0-second.json").says("rotate = 'false'")
 	}
 	p, stop := overwritten()
-	stop.follow("(?:migrate|run)").succeeds()
+	stop.follow("run").succeeds()
 	p.continuesWith("b,1 c,1")
 
 	p, _ = overwritten()
-	p.edit("format = 'json'", "format = 'json', rotate = false")
+	p.edit("format = 'json'", "format = 'json', rotate = 'false'")
 	p.continuesWith("a,1 b,2 c,1")
 }
 

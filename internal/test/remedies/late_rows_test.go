@@ -68,7 +68,7 @@ func TestRecordedLateRecordsReplayWithoutALateness(t *testing.T) {
 	p.withLateSales().continuesWith("a,1")
 	p.edit(", lateness = '0s'", "")
 	p.hasRejected("2 3")
-	p.command("migrate", "--rebuild-all", "--yes").succeeds()
+	p.command("migrate", "--rebuild", "all").succeeds()
 }
 
 func TestALateRecordStopsEachOperatorInYAML(t *testing.T) {
