@@ -135,7 +135,7 @@ streams:
 const countingALake = `CREATE TABLE t (k text) WITH (connector = 'file', paths = 'lake', format = 'json');
 CREATE MATERIALIZED VIEW totals AS SELECT k, count(*) AS n FROM t GROUP BY k;`
 
-func TestRemediesForAnOverwrittenDirectory(t *testing.T) {
+func TestRemedyForFileChangedByAnOverwrite(t *testing.T) {
 	t.Parallel()
 	overwritten := func() (*project, outcome) {
 		p := newProject(t, "p.sql", countingALake)
@@ -165,7 +165,7 @@ func TestAnOverwriteOnDatabricksStops(t *testing.T) {
 	p.run().fails(batch.CodeFileChanged).says("overwritten")
 }
 
-func TestRemedyForAPatternWithinATableWithALog(t *testing.T) {
+func TestRemedyForConfigurationThatBypassesATableLog(t *testing.T) {
 	t.Parallel()
 	p := newProject(t, "p.sql", countingALake)
 	p.edit("'lake'", "'lake/*.json'")

@@ -35,7 +35,7 @@ func (p *project) withLateSales() *project {
 	return p
 }
 
-func TestRemedyForALateRecordCountsIt(t *testing.T) {
+func TestRemedyForBadRecordThatIsLate(t *testing.T) {
 	t.Parallel()
 	p := newProject(t, "p.sql", salesInSQL).withLateSales()
 	stop := p.run().fails(batch.CodeBadRecord).says("line 4").says("option lateness to 4s or more").says("only a rebuild")
