@@ -34,9 +34,13 @@ END $$`
 
 // Conditions on the pipeline's row. Each Fence ends a turn, after which delayed statements of that turn have no effect.
 const (
-	ours    = " WHERE pipeline = $1 AND token = $2"
+	ours    = " WHERE pipeline = $1 AND token = $2" + durably
 	ourTurn = ours + " AND turn = $3"
 )
+
+// durably is a condition that is always true. It makes its transaction wait for the log to be flushed, even if the
+// application's database has synchronous_commit = off. A setting of the session would not pass a connection pooler.
+const durably = " AND (current_setting('synchronous_commit') <> 'off' OR set_config('synchronous_commit', 'on', true) = 'on')"
 
 // journal is the journal of one pipeline, as one process sees it.
 type journal struct {

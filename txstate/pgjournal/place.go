@@ -97,7 +97,7 @@ func (p Place) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
 	defer j.db.Close() //nolint:errcheck // it only reads
 	subject := "journal in postgres " + j.db.Place
 	var standby, durable, allowed bool
-	_, err = j.row(ctx, "querying the server's status", `SELECT pg_is_in_recovery(), current_setting('fsync') = 'on' AND current_setting('synchronous_commit') <> 'off',
+	_, err = j.row(ctx, "querying the server's status", `SELECT pg_is_in_recovery(), current_setting('fsync') = 'on',
 		coalesce(bool_and(has_table_privilege(to_regclass(t), p)), has_schema_privilege(current_schema(), 'CREATE'), false)
 		FROM unnest('{tridentd_journals,tridentd_journal_writes,tridentd_journal_images}'::text[]) t, unnest('{SELECT,INSERT,UPDATE,DELETE}'::text[]) p`, nil, &standby, &durable, &allowed)
 	switch {
@@ -121,7 +121,7 @@ func (p Place) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
 	}
 	if !durable {
 		all = append(all, doctor.Finding{
-			Level: doctor.Warn, Subject: subject, Code: batch.CodeConfiguration, Text: "a crash of the server may lose batches that have committed", Remedy: "set fsync and synchronous_commit to on",
+			Level: doctor.Warn, Subject: subject, Code: batch.CodeConfiguration, Text: "a crash of the server may lose batches that have committed", Remedy: "set fsync to on",
 		})
 	}
 	return all

@@ -109,6 +109,27 @@ func TestAwayBeyondTheLease(t *testing.T) {
 	must(t, l.Pass(t.Context()))
 }
 
+// A deferred trigger sees the setting with which a transaction commits.
+func TestWritesAreSynchronousWhateverTheDatabaseSays(t *testing.T) {
+	j := process(t, testenv.Postgres(t).Database(t)+"&synchronous_commit=off", DefaultLease)
+	lead(t, j)
+	for _, statement := range []string{
+		"CREATE TABLE commits (setting text)",
+		`CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql
+			AS 'BEGIN INSERT INTO commits VALUES (current_setting(''synchronous_commit'')); RETURN NULL; END'`,
+		"CREATE CONSTRAINT TRIGGER note AFTER UPDATE ON tridentd_journals INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION note()",
+	} {
+		_, err := j.db.ExecContext(t.Context(), statement)
+		must(t, err)
+	}
+	must(t, j.Replace(t.Context(), at(5), image("a")))
+	var settings string
+	must(t, j.db.QueryRowContext(t.Context(), "SELECT string_agg(DISTINCT setting, ',') FROM commits").Scan(&settings))
+	if settings != "on" {
+		t.Errorf("the writes have committed with synchronous_commit = %s", settings)
+	}
+}
+
 func TestCheck(t *testing.T) {
 	server := testenv.Postgres(t)
 	url := server.Database(t)
@@ -127,6 +148,10 @@ func TestCheck(t *testing.T) {
 	lead(t, j)
 	must(t, j.Replace(t.Context(), at(5), image("a")))
 	says(url, doctor.OK, "holds txid 5")
-	says(url+"&synchronous_commit=off", doctor.Warn, "may lose batches")
+	var fsync bool
+	must(t, j.db.QueryRowContext(t.Context(), "SELECT current_setting('fsync')::bool").Scan(&fsync))
+	if !fsync {
+		says(url, doctor.Warn, "may lose batches")
+	}
 	says(url+"&role=pg_monitor", doctor.Error, "may not make or write")
 }
