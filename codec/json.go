@@ -53,7 +53,7 @@ func (d *jsonDecoder[T]) New() Decode[T] {
 		s.check = jsonscan.New(nil)
 	}
 	for _, str := range d.structures {
-		s.state.scanners = append(s.state.scanners, jsonscan.New(str.names))
+		s.state.scanners = append(s.state.scanners, jsonscan.NewExactFirst(str.names))
 	}
 	return s
 }

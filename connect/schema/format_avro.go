@@ -63,6 +63,9 @@ func (a *avroForm[T]) readerOf(ctx context.Context, r *Registry, tag []byte) (_ 
 }
 
 func (a *avroForm[T]) resolve(writer *schemacodec.AvroSchema) (read[T], error) {
+	if err := schemacodec.CheckGoNames(a.schema, reflect.TypeFor[T]()); err != nil {
+		return nil, err
+	}
 	r, err := schemacodec.ResolveAvroInto(writer, a.schema, reflect.TypeFor[T]())
 	if err != nil {
 		return nil, err

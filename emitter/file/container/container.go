@@ -104,10 +104,14 @@ func (d *rowDecoder[T]) Begin(header []string) error {
 		return errors.New("container.Rows needs a source of container.Paths")
 	}
 	s, err := schemacodec.ParseAvroWriter(header[0])
-	if err == nil {
-		d.fromPath = partitionFields(reflect.TypeFor[T](), s, d.inPath)
-		d.schema, err = schemacodec.ResolveAvro(s, s)
+	if err != nil {
+		return err
 	}
+	if err := schemacodec.CheckGoNames(s, reflect.TypeFor[T]()); err != nil {
+		return err
+	}
+	d.fromPath = partitionFields(reflect.TypeFor[T](), s, d.inPath)
+	d.schema, err = schemacodec.ResolveAvro(s, s)
 	return err
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/base/vec"
 )
 
@@ -36,7 +37,8 @@ func (d *Decoder) reportColumns(r *batch.Record, e *Event) {
 	}
 	d.lacking = d.lacking[:0]
 	for i := range d.columns {
-		if p.lacks(i) && !slices.Contains(d.dropped, d.columns[i].Name) {
+		isColumn := func(name string) bool { return names.SameButCase(name, d.columns[i].Name) }
+		if p.lacks(i) && !slices.ContainsFunc(d.dropped, isColumn) {
 			d.lacking = append(d.lacking, i)
 		}
 	}
@@ -118,10 +120,10 @@ func (n *renamingReader) read(read func(*batch.Record, *Parts) error, r *batch.R
 	p.After = after
 	p.Omitted = nil
 	n.types = n.types[:0]
-	for i, names := range n.names {
+	for i, indices := range n.names {
 		from := i
-		if k := slices.IndexFunc(names, func(name int) bool { return !all.lacks(name) }); k >= 0 {
-			from = names[k]
+		if k := slices.IndexFunc(indices, func(name int) bool { return !all.lacks(name) }); k >= 0 {
+			from = indices[k]
 		} else {
 			p.Omitted = append(p.Omitted, i)
 		}

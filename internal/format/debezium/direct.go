@@ -38,8 +38,9 @@ const (
 
 func newDirect(j *JSON) *direct {
 	d := &direct{
-		JSON: j, before: jsonscan.New(Names(j.columns)), after: jsonscan.New(Names(j.columns)), origin: jsonscan.New(SourceFields[:]),
-		whole: jsonscan.New([]string{"op", "before", "after", "source", "updateDescription", "schema", "payload"}),
+		JSON: j, before: jsonscan.NewExactFirst(Names(j.columns)), after: jsonscan.NewExactFirst(Names(j.columns)),
+		origin: jsonscan.New(SourceFields[:]),
+		whole:  jsonscan.New([]string{"op", "before", "after", "source", "updateDescription", "schema", "payload"}),
 	}
 	d.whole.Nest(atBefore, d.before)
 	d.whole.Nest(atAfter, d.after)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/format/jsonscan"
@@ -54,7 +55,8 @@ func ReadJSON(columns []Column, mem *vec.Arena) Reader { return NewJSON(columns,
 // NewJSON returns a reader of the given columns.
 func NewJSON(columns []Column, mem *vec.Arena) *JSON {
 	return &JSON{
-		columns: columns, mem: mem, envelope: newObject("schema", "payload"), row: newObject(Names(columns)...),
+		columns: columns, mem: mem, envelope: newObject("schema", "payload"),
+		row:    object{jsonscan.NewExactFirst(Names(columns)), make([]jsonscan.Field, len(columns))},
 		event:  newObject("op", "before", "after", "source", "updateDescription"),
 		source: newObject(SourceFields[:]...),
 	}
@@ -224,8 +226,17 @@ func (j *JSON) typesIn(text []byte, event bool) (_ []Type, err error) {
 		row = row.Member("after")
 	}
 	types := make([]Type, len(j.columns))
+	var inSchema []string
+	for i := range row.Fields {
+		inSchema = append(inSchema, row.Fields[i].Field)
+	}
+	wanted := Names(j.columns)
 	for i, c := range j.columns {
-		column := row.Member(c.Name)
+		name, err := names.Match(c.Name, inSchema, wanted)
+		if err != nil {
+			return nil, err
+		}
+		column := row.Member(name)
 		if types[i], err = column.columnType(); err != nil {
 			return nil, fmt.Errorf("field %s: %w", c.Name, err)
 		}

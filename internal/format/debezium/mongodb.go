@@ -13,6 +13,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/format/jsonvalue"
@@ -127,9 +128,15 @@ func (m *documents) patch(update value.Value, row []value.Value) (unchanged []in
 			partly = append(partly, name)
 		}
 	}
+	named := slices.Concat(slices.Sorted(maps.Keys(changed)), partly)
+	wanted := Names(m.columns)
 	for i, c := range m.columns {
-		switch v, ok := changed[c.Name]; {
-		case slices.Contains(partly, c.Name):
+		name, err := names.Match(c.Name, named, wanted)
+		if err != nil {
+			return nil, err
+		}
+		switch v, ok := changed[name]; {
+		case slices.Contains(partly, name):
 			err = fmt.Errorf("field %s: the event has only a part of the new value, and no document", c.Name)
 			return nil, batch.WithRemedy(err, wholeDocuments)
 		case ok:

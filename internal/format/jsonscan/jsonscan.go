@@ -73,12 +73,16 @@ type Scanner struct {
 	index  map[string]int32
 	key    []byte // an unescaped name
 
-	anyCase bool // see NewAnyCase
+	anyCase bool        // see NewAnyCase
+	cases   *otherCases // see NewExactFirst
+	// hasOtherCases is set from the first member on that cases has matched. Most input has none, and pays nothing.
+	hasOtherCases bool
 
 	nested []*Scanner // by field; nil unless Nest has been called
 	depth  int        // the number of objects around those that it scans
 
 	spans []Span   // by field
+	slots []Span   // begins with spans; see otherCases
 	shape []member // the members of the last document; see shape.go
 }
 
@@ -89,6 +93,7 @@ const linearFields = 6
 // It panics if a name is given twice.
 func New(fields []string) *Scanner {
 	s := &Scanner{fields: slices.Clone(fields), index: make(map[string]int32, len(fields)), spans: make([]Span, len(fields))}
+	s.slots = s.spans
 	for i, f := range s.fields {
 		if _, ok := s.index[f]; ok {
 			panic("jsonscan: field " + f + " is given twice")
@@ -142,21 +147,32 @@ func (s *Scanner) object(doc []byte, i int) (int, error) {
 	for k := range s.spans {
 		s.spans[k].Kind, s.spans[k].Escaped = Missing, false
 	}
+	if s.hasOtherCases {
+		clear(s.slots[len(s.spans):])
+	}
 	for n := 0; ; n++ {
 		if useVectors && len(doc) >= vectorSize {
-			i, n = matchVectors(doc, s.shape, s.spans, i, n)
+			i, n = matchVectors(doc, s.shape, s.slots, i, n)
 		} else {
-			i, n = matchWords(doc, s.shape, s.spans, i, n)
+			i, n = matchWords(doc, s.shape, s.slots, i, n)
 		}
 		if n > 0 && i < len(doc) && doc[i] == '}' {
-			return i + 1, nil
+			i++
+			break
 		}
 		end, closed, err := s.member(doc, i, n)
+		if err != nil {
+			return end, err
+		}
 		i = end
-		if closed || err != nil {
-			return i, err
+		if closed {
+			break
 		}
 	}
+	if s.hasOtherCases {
+		return i, s.takeOtherCases()
+	}
+	return i, nil
 }
 
 // member reads the n-th member, whose lead begins at i, or the closing brace, and returns where that ends.
@@ -191,12 +207,15 @@ func (s *Scanner) member(doc []byte, i, n int) (end int, closed bool, err error)
 	case why != ok:
 		return 0, false, fail(doc, end, why)
 	case field < 0:
-	case s.spans[field].Kind != Missing:
-		return 0, false, &Error{Offset: start, Msg: "field " + s.fields[field] + " occurs twice"}
+	case s.slots[field].Kind != Missing:
+		if int(field) < len(s.fields) {
+			return 0, false, &Error{Offset: start, Msg: "field " + s.fields[field] + " occurs twice"}
+		}
+		s.slots[field] = Span{Start: start, Kind: ambiguous}
 	case kind == String:
-		s.spans[field] = Span{Start: start + 1, End: end - 1, Kind: kind, Escaped: escaped}
+		s.slots[field] = Span{Start: start + 1, End: end - 1, Kind: kind, Escaped: escaped}
 	default:
-		s.spans[field] = Span{Start: start, End: end, Kind: kind}
+		s.slots[field] = Span{Start: start, End: end, Kind: kind}
 	}
 	return end, false, nil
 }
@@ -254,6 +273,9 @@ func (s *Scanner) find(name []byte) int32 {
 		}
 	} else if i, ok := s.index[string(name)]; ok {
 		return i
+	}
+	if s.cases != nil {
+		return s.findOtherCase(name)
 	}
 	if s.anyCase {
 		text := string(name)

@@ -34,6 +34,9 @@ func NewAvroReader(writer, reader *AvroSchema, targets []Target, mem *vec.Arena,
 	if err != nil {
 		return nil, err
 	}
+	if targets, err = respelled(targets, reader.spell); err != nil {
+		return nil, err
+	}
 	flat := func(path string) bool { return reader.root.field(path) >= 0 }
 	r := &AvroReader{root: reader.root, want: tree(targets, convert, flat), mem: mem}
 	if r.resolution, err = resolveAvro(writer, reader, raw, useOfColumns(r.want)); err != nil {

@@ -27,6 +27,7 @@ func IsDuration(m Meaning) bool { return m.isDuration }
 
 // Meaning returns the Meaning of the field with the given path.
 func (s *AvroSchema) Meaning(path string) Meaning {
+	path = s.Spelled(path)
 	t := s.root.optional()
 	names := []string{path}
 	if t.field(path) < 0 {
@@ -51,7 +52,7 @@ func (s *AvroSchema) Meaning(path string) Meaning {
 func (m *ProtoMessage) Meaning(path string) Meaning {
 	at := m.desc
 	var f protoreflect.FieldDescriptor
-	for name := range strings.SplitSeq(path, ".") {
+	for name := range strings.SplitSeq(m.Spelled(path), ".") {
 		if f != nil && f.IsMap() {
 			f = f.MapValue()
 		} else {

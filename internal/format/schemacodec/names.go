@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/reflect/protoreflect"
+
 	"github.com/tridentd/tridentd/internal/base/names"
 )
 
@@ -13,10 +15,12 @@ import (
 func (s *AvroSchema) Members() []string { return s.root.optional().fieldNames() }
 
 // Members lists the names of the message's own fields, including the maps and messages that Fields leaves out.
-func (m *ProtoMessage) Members() []string {
-	all := make([]string, m.desc.Fields().Len())
+func (m *ProtoMessage) Members() []string { return protoFieldNames(m.desc) }
+
+func protoFieldNames(message protoreflect.MessageDescriptor) []string {
+	all := make([]string, message.Fields().Len())
 	for i := range all {
-		all[i] = string(m.desc.Fields().Get(i).Name())
+		all[i] = string(message.Fields().Get(i).Name())
 	}
 	return all
 }
@@ -46,7 +50,8 @@ func MissingInFile(header, paths []string) map[string]string {
 func (s *AvroSchema) Missing(paths []string) map[string]string {
 	missing := map[string]string{}
 	for _, path := range paths {
-		if !s.yields(path) && s.root.field(path) < 0 { // the name of a Parquet column may contain dots
+		spelled := s.Spelled(path)
+		if !s.yields(spelled) && s.root.field(spelled) < 0 { // the name of a Parquet column may contain dots
 			missing[path] = s.root.similar(path)
 		}
 	}
@@ -75,7 +80,7 @@ func (m *ProtoMessage) Missing(paths []string) map[string]string {
 	}
 	missing := map[string]string{}
 	for _, path := range paths {
-		if m.Has(path) {
+		if m.Has(m.Spelled(path)) {
 			continue
 		}
 		if near, ok := names.Nearest(path, known); ok {

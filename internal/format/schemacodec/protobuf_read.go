@@ -24,11 +24,13 @@ type ProtoReader struct {
 	want *node
 	mem  *vec.Arena
 	fast *protoFast // nil if the library decodes all records
+	err  error      // why no record can be read, or nil
 }
 
 // NewProtoReader returns a reader of records of message m. Values refer to the record or are allocated in mem.
 func NewProtoReader(m *ProtoMessage, targets []Target, mem *vec.Arena, convert Convert) *ProtoReader {
-	r := &ProtoReader{desc: m.desc, want: tree(targets, convert, nil), mem: mem}
+	targets, err := respelled(targets, m.spell)
+	r := &ProtoReader{desc: m.desc, want: tree(targets, convert, nil), mem: mem, err: err}
 	if plan := planProto(m.desc, r.want); plan != nil {
 		r.fast = &protoFast{root: plan, mem: mem}
 	}
@@ -52,6 +54,9 @@ func unmarshal(b []byte, m proto.Message) (err error) {
 
 // Read fills row i from a record.
 func (r *ProtoReader) Read(b []byte, i int) error {
+	if r.err != nil {
+		return r.err
+	}
 	if r.fast != nil {
 		if err := r.fast.read(b, i); err == nil || !errors.Is(err, errUnusual) {
 			return err

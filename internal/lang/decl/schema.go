@@ -127,9 +127,9 @@ func (d *Schema) has(path string) bool {
 	switch {
 	case d == nil:
 	case d.avro != nil:
-		return d.avro.Has(path)
+		return d.avro.Has(d.avro.Spelled(path))
 	case d.proto != nil:
-		return d.proto.Has(path)
+		return d.proto.Has(d.proto.Spelled(path))
 	}
 	return true
 }

@@ -24,7 +24,6 @@ func (s *script) Finish() {
 	s.reportStreams()
 	s.reportQueries()
 	s.reportStatements()
-	s.warnOfFoldedOptions()
 	s.checkStateNames()
 }
 

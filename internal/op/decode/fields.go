@@ -33,6 +33,7 @@ func addField(f *plan.Fields, format *catalog.Format, path string) {
 	switch s := &format.Schema; {
 	case format.Encoding == catalog.JSON:
 		f.JSON = append(f.JSON, path)
+		f.AnyCase = true
 	case s.Missing != nil:
 		f.Columns = append(f.Columns, path)
 		f.Missing = s.Missing

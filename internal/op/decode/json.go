@@ -103,7 +103,7 @@ func (o *jsonObject) want(path []string, col jsonColumn) {
 }
 
 func (o *jsonObject) finish() {
-	o.scan = jsonscan.New(o.names)
+	o.scan = jsonscan.NewExactFirst(o.names)
 	for _, m := range o.members {
 		if m.nested != nil {
 			m.nested.finish()

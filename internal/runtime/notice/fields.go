@@ -14,6 +14,8 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/relname"
+	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/internal/format/schemaid"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -140,8 +142,8 @@ func (w *watch) readSchema(header []string, records int) bool {
 		}
 		w.header, w.similar = slices.Clone(header), similar
 		w.unseen = slices.DeleteFunc(w.unseen, func(path string) bool {
-			near, missing := similar[path]
-			return !missing || w.warnOfCase(path, near)
+			_, missing := similar[path]
+			return !missing
 		})
 	}
 	w.records += int64(records)
@@ -165,7 +167,6 @@ func (w *watch) readJSON(c *batch.Chunk) {
 				}
 				return mayHave(doc, path) && has(doc, path)
 			})
-			w.findOtherCases(doc)
 		}
 	}
 }
@@ -266,4 +267,13 @@ func similar(doc []byte, path string) (string, bool) {
 		return first + "." + near, ok
 	}
 	return names.Nearest(first, slices.Sorted(maps.Keys(all)))
+}
+
+// suggest returns a remedy that proposes a field name, quoted if the pipeline's language requires that.
+func (w *watch) suggest(name string) string {
+	name = safetext.EscapeLine(name)
+	if w.inSQL && name != strings.ToLower(name) {
+		return relname.SuggestQuoted(relname.Quote(name))
+	}
+	return "did you mean " + name + "?"
 }

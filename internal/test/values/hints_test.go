@@ -66,11 +66,23 @@ func (p project) expectSum(pipeline, want string) {
 
 const quoteIt = "Write the double quotes too"
 
-func TestAnUnquotedColumnIsToldToQuote(t *testing.T) {
+func TestAColumnReadsItsFieldInAnyCase(t *testing.T) {
 	inEachFormat(t, "2.5", func(t *testing.T, p project, source string) {
-		expectText(t, p.run(0, summing("sepalLength text", source, "sepalLength::numeric")), "spells it sepalLength", quoteIt)
-		p.expectSum(summing(`"sepalLength" text`, source+ownGroup(source), `"sepalLength"::numeric`), "4")
+		pipeline := summing("sepalLength text", source, "sepalLength::numeric")
+		if printed := p.run(0, pipeline); strings.Contains(printed, "sepallength") {
+			t.Errorf("the run warns of the column:\n%s", printed)
+		}
+		expectText(t, p.exits(0, "query", "v", "--format", "csv"), "sum\n4\n")
 	})
+}
+
+func TestAnOptionNamesItsColumnInAnyCase(t *testing.T) {
+	t.Parallel()
+	p := newProject(t)
+	p.write("in", `{"seenAt":1772442000}`+"\n")
+	const source = "connector = 'file', paths = 'in', format = 'json', "
+	p.expectSum(summing(`"seenAt" date`, source+`types.seenAt = 'timestamp_s'`, `extract(year FROM "seenAt")`), "2026")
+	p.expectSum(summing(`seenAt date`, source+`"types.seenAt" = 'timestamp_s'`, `extract(year FROM seenAt)`), "2026")
 }
 
 // ownGroup returns the option that keeps a second run on a topic from finding the offsets of the first.
@@ -88,13 +100,12 @@ func TestAnUnquotedNameInAStatementIsToldToQuote(t *testing.T) {
 	const table = `CREATE TABLE "Iris" ("sepalLength" int, "geo.city" text, "seenAt" timestamptz)
 		WITH (connector = 'file', paths = 'in.jsonl', format = 'json'`
 	for statements, want := range map[string]string{
-		table + `); CREATE VIEW v AS SELECT sepalLength FROM "Iris"`:                          `"sepalLength"? ` + quoteIt,
-		table + `); CREATE VIEW v AS SELECT i.sepalLenth FROM "Iris" i`:                       `"sepalLength"? ` + quoteIt,
-		table + `); CREATE VIEW v AS SELECT 1 FROM Iris`:                                      `"Iris"? ` + quoteIt,
-		table + `); CREATE VIEW v AS SELECT geo.city FROM "Iris"`:                             `write "geo.city", with the double quotes`,
-		table + `); ALTER TABLE "Iris" ADD PRIMARY KEY (sepalLength)`:                         `"sepalLength"? ` + quoteIt,
-		table + `, types.seenAt = 'timestamp_s'); CREATE MATERIALIZED VIEW v AS TABLE "Iris"`: `"types.seenAt"? ` + quoteIt,
-		table + `, event_time = 'seenat')`:                                                    "did you mean seenAt?",
+		table + `); CREATE VIEW v AS SELECT sepalLength FROM "Iris"`:    `"sepalLength"? ` + quoteIt,
+		table + `); CREATE VIEW v AS SELECT i.sepalLenth FROM "Iris" i`: `"sepalLength"? ` + quoteIt,
+		table + `); CREATE VIEW v AS SELECT 1 FROM Iris`:                `"Iris"? ` + quoteIt,
+		table + `); CREATE VIEW v AS SELECT geo.city FROM "Iris"`:       `write "geo.city", with the double quotes`,
+		table + `); ALTER TABLE "Iris" ADD PRIMARY KEY (sepalLength)`:   `"sepalLength"? ` + quoteIt,
+		table + `, event_time = 'seenat')`:                              "did you mean seenAt?",
 
 		"CREATE TABLE t (sepalLenth int) WITH (connector = 'file', paths = 'in.csv', format = 'csv')": `"sepalLength"? ` + quoteIt,
 	} {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/connect/schema"
+	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/format/debezium"
@@ -57,16 +58,16 @@ const header = 1 + len(debezium.SourceFields)
 // NewReader returns a constructor of readers that use a registry.
 func NewReader(registry *schema.Registry) debezium.NewReader {
 	return func(columns []debezium.Column, mem *vec.Arena) debezium.Reader {
-		names := debezium.Names(columns)
+		wanted := debezium.Names(columns)
 		paths := []string{"op"}
 		for _, name := range debezium.SourceFields {
 			paths = append(paths, "source."+name)
 		}
 		documents := newLayout(append(slices.Clone(paths), "before", "after", "updateDescription"))
-		for _, name := range names {
+		for _, name := range wanted {
 			paths = append(paths, "before."+name, "after."+name)
 		}
-		return &reader{registry, columns, mem, newLayout(paths), newLayout(names), documents, debezium.NewJSON(columns, mem)}
+		return &reader{registry, columns, mem, newLayout(paths), newLayout(wanted), documents, debezium.NewJSON(columns, mem)}
 	}
 }
 
@@ -146,9 +147,14 @@ func (r *reader) compile(s *schemacodec.AvroSchema, l *layout) (w writerSchema) 
 		row = rowIn(row)
 	}
 	w.types = make([]debezium.Type, len(r.columns))
+	inSchema := fieldNames(row)
+	wanted := debezium.Names(r.columns)
 	for i, c := range r.columns {
-		var err error
-		column := field(row, c.Name)
+		name, err := names.Match(c.Name, inSchema, wanted)
+		if err != nil {
+			return writerSchema{err: err}
+		}
+		column := field(row, name)
 		if w.types[i], err = typeOf(column); err != nil {
 			return writerSchema{err: fmt.Errorf("field %s: %w", c.Name, err)}
 		}
@@ -173,6 +179,14 @@ func field(record *avro.SchemaNode, name string) *avro.SchemaNode {
 		}
 	}
 	return new(avro.SchemaNode)
+}
+
+func fieldNames(record *avro.SchemaNode) []string {
+	all := make([]string, len(record.Fields))
+	for i := range record.Fields {
+		all[i] = record.Fields[i].Name
+	}
+	return all
 }
 
 func nonNull(n *avro.SchemaNode) *avro.SchemaNode {
@@ -210,11 +224,7 @@ func Inspect(registry *schema.Registry, flattened bool) debezium.Inspector {
 		if len(row.Fields) == 0 { // the schema does not describe the documents of MongoDB
 			return map[string]string{}
 		}
-		names := make([]string, len(row.Fields))
-		for i := range row.Fields {
-			names[i] = row.Fields[i].Name
-		}
-		return debezium.MissingAmong(names, columns)
+		return debezium.MissingAmong(fieldNames(row), columns)
 	}
 	return debezium.Inspector{Header: schemaid.Header(false), Missing: missing}
 }

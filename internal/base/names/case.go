@@ -1,0 +1,31 @@
+package names
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// SameButCase reports whether two names are equal apart from their case. Letters whose cases differ in length, such as k
+// and the Kelvin sign, are not equal, so that a decoder can rule out most names by their length.
+func SameButCase(a, b string) bool { return len(a) == len(b) && strings.EqualFold(a, b) }
+
+// Match returns the name under which the data has a wanted field. That is the field's own name if the data has it, or
+// else the one that differs only in case and is not wanted itself. It returns the own name if there is none, and also an
+// error if there are several.
+func Match(field string, inData, wanted []string) (string, error) {
+	if slices.Contains(inData, field) {
+		return field, nil
+	}
+	match := field
+	for _, name := range inData {
+		if name == match || !SameButCase(name, field) || slices.Contains(wanted, name) {
+			continue
+		}
+		if match != field {
+			return field, fmt.Errorf("field %s could be %s or %s; spell it as the data does", field, match, name)
+		}
+		match = name
+	}
+	return match, nil
+}
