@@ -19,8 +19,8 @@ import (
 
 // Format says how the timestamps of one field are written. A nil *Format is the same as the zero Format.
 type Format struct {
-	// Unit is the unit of numbers since 1970. If it is 0, integers are milliseconds, and all other numbers and numbers
-	// in text are errors.
+	// Unit is the unit of numbers since 1970. If it is 0, integers are milliseconds unless they look like seconds or a
+	// date. Those, all other numbers and numbers in text are errors.
 	Unit time.Duration
 	// Layout is the only spelling that is accepted. If it is nil, all unambiguous common spellings are.
 	Layout *Layout
@@ -114,6 +114,9 @@ func (f *Format) FromInt(n int64) (value.Instant, error) {
 	}
 	unit := f.Unit
 	if unit == 0 {
+		if !isLikelyMillis(n) {
+			return value.Instant{}, NeedsUnit(n)
+		}
 		unit = time.Millisecond
 	}
 	t, err := value.Epoch(n, unit)
@@ -121,6 +124,21 @@ func (f *Format) FromInt(n int64) (value.Instant, error) {
 		return t, fmt.Errorf("%d %w", n, epochRangeError(unit))
 	}
 	return t, nil
+}
+
+// isLikelyMillis is false for the integers that have a more likely meaning than milliseconds since 1970.
+func isLikelyMillis(n int64) bool {
+	// This covers dates such as 20260302, and seconds up to the year 5138. As milliseconds they are 1966 to 1973.
+	const least, most = 1e7, 1e11
+	isSecondsOrDate := least <= n && n < most || -most < n && n <= -least
+	isDateAndTime := 1900_00_00_000000 <= n && n < 2200_00_00_000000
+	return !isSecondsOrDate && !isDateAndTime
+}
+
+// NeedsUnit returns the ErrNeedsUnit for an integer.
+func NeedsUnit(n int64) error {
+	text := strconv.FormatInt(n, 10)
+	return fmt.Errorf("%s %w", text, &unreadText{errNumber, text})
 }
 
 // Reads reports whether FromValue accepts the kind of v.

@@ -176,6 +176,8 @@ func (c *comparison) settings(kind string, was, is *plan.Part) {
 			d.Means = "only the order of the fields differs"
 		case kind == Source && c.editsOnlyStreamColumns(was.Name, w, i):
 			d.Means = "it counts from now on"
+		case statesMilliseconds(w, i):
+			d.Means = "its numbers have been read as milliseconds already"
 		case kind == Source && sameList(w, i):
 			d.Means = "added entries begin at the start setting; the positions of removed entries are kept"
 		case d.Retypes && c.keepsKeylessTable(was.Name):

@@ -139,40 +139,29 @@ func (r *sqlReader) setDuration(c *vec.Column, i int, n int64) error {
 	return c.SetValue(i, value.StringOf(length.String()))
 }
 
-// noteInteger is called for each integer that is read as a date or a timestamp.
-func (r *sqlReader) noteInteger() {
+// checkInteger is called for each integer that is read as a date or a timestamp. Without an option, a date takes only
+// the milliseconds of a midnight in UTC. Other integers may be days, digits or a local midnight.
+func (r *sqlReader) checkInteger(n int64) error {
 	described := r.times != nil && (r.times.Unit != 0 || r.times.Layout != nil)
-	if r.typ == sqlfunc.Date && !described {
-		r.warnOfUnit()
+	if described || r.typ.Kind != sqlfunc.Date.Kind || n%timefmt.Day.Milliseconds() == 0 {
+		return nil
 	}
+	return r.inSQL(timefmt.NeedsUnit(n))
 }
 
-// warnOfUnit warns that the unit of the integers of a date, a time or an interval is a guess.
+// warnOfUnit warns that the unit of the integers of a time or an interval is a guess.
 func (r *sqlReader) warnOfUnit() {
 	if r.task == nil {
 		return
 	}
 	if r.warning == nil {
-		r.warning = new(r.unitWarning())
-	}
-	r.task.Context.Warn(*r.warning)
-}
-
-func (r *sqlReader) unitWarning() plan.Warning {
-	subject := fmt.Sprintf("table %s, column %s", r.task.Context.Partition.Source, r.name)
-	if r.takesDurations() {
-		return plan.Warning{
-			Subject: subject,
+		r.warning = &plan.Warning{
+			Subject: fmt.Sprintf("table %s, column %s", r.task.Context.Partition.Source, r.name),
 			Text:    "integers without a unit are read as microseconds, but Debezium sends a time(1) to time(3) in milliseconds",
 			Remedy:  "add the option " + r.option("timestamp_us") + " to confirm that, or 'timestamp_ms' for such a time",
 		}
 	}
-	return plan.Warning{
-		Subject: subject,
-		Text:    "integers are read as milliseconds since 1970, so both 19000 and 20240229 become 1970-01-01",
-		Remedy: fmt.Sprintf(`add the option %s for days since 1970, "types.%s.layout" = '%%Y%%m%%d' for 20240229, or %s`,
-			r.option("timestamp_days"), r.name, r.option("timestamp_ms")) + r.spreadsheetRemedy(),
-	}
+	r.task.Context.Warn(*r.warning)
 }
 
 // option spells the option of CREATE TABLE that sets the column's unit.

@@ -59,8 +59,11 @@ func (r *sqlReader) setScalarJSON(c *vec.Column, i int, f *jsonscan.Field) error
 		}
 	case f.Kind == jsonscan.Float && kind == vec.Int:
 		return r.setScalarText(c, i, f.Raw)
-	case f.Kind == jsonscan.Number && kind == vec.Time:
-		r.noteInteger()
+	case f.Kind == jsonscan.Number && r.typ.Kind == sqlfunc.Date.Kind:
+		n, _ := jsonscan.ParseInt(f.Raw) // setJSON refuses what is out of range
+		if err := r.checkInteger(n); err != nil {
+			return err
+		}
 	case f.Kind == jsonscan.Number && r.takesDurations():
 		if n, ok := jsonscan.ParseInt(f.Raw); ok {
 			return r.setDuration(c, i, n)

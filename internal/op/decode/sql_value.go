@@ -54,7 +54,9 @@ func (r *sqlReader) setScalarValue(c *vec.Column, i int, v value.Value) error {
 			return r.setDuration(c, i, v.Int())
 		}
 		if to == vec.Time && v.Kind() == value.Int {
-			r.noteInteger()
+			if err := r.checkInteger(v.Int()); err != nil {
+				return err
+			}
 		}
 		var err error
 		if v, err = sameNumber(v, to); err != nil {

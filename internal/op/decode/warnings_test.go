@@ -65,8 +65,6 @@ func TestWarningsOfGuesses(t *testing.T) {
 		{csv, []string{`,""`, `2,""`}, "[]"},
 		{catalog.Format{Encoding: catalog.CSV, UnquotedNulls: true}, both, "[]"},
 		{catalog.Format{Encoding: catalog.CSV, Nulls: []string{"NA"}}, both, "[]"},
-		{declared(json, sqlfunc.Date), []string{`{"c":19000}`}, `"types.c" = 'timestamp_days' for days since 1970, "types.c.layout" = '%Y%m%d'`},
-		{declared(json, sqlfunc.Date.ArrayOf()), []string{`{"c":[19000]}`}, "timestamp_days"},
 		{declared(withUnit(json), sqlfunc.Date), []string{`{"c":19000}`}, "[]"},
 		{declared(json, sqlfunc.Date), []string{`{"c":"1970-01-01"}`}, "[]"},
 		{declared(changes, sqlfunc.Date), event, "[]"},
