@@ -26,6 +26,8 @@ type Format struct {
 	Layout *Layout
 	// Zone is the zone of times that name none; nil for UTC.
 	Zone *time.Location
+	// IgnoresZones makes a text stand for its date and time of day as written, in UTC. A date is the same day anywhere.
+	IgnoresZones bool
 }
 
 // Units maps the names of epoch units to their lengths.
@@ -87,7 +89,7 @@ func (f *Format) parse(s string) (value.Instant, error) {
 		return c.instant(nil)
 	}
 	if f.Layout == nil && c.readDate(s) {
-		return c.instant(f.Zone)
+		return f.instant(&c)
 	}
 	s = strings.TrimSpace(s)
 	var err error
@@ -102,7 +104,28 @@ func (f *Format) parse(s string) (value.Instant, error) {
 	if err != nil {
 		return value.Instant{}, err
 	}
-	return c.instant(f.Zone)
+	return f.instant(&c)
+}
+
+func (f *Format) instant(c *civil) (value.Instant, error) {
+	if !f.IgnoresZones {
+		return c.instant(f.Zone)
+	}
+	if c.zone != "" { // a word that is not a zone, such as BC, must not be ignored
+		if _, err := c.instant(f.Zone); err != nil {
+			return value.Instant{}, err
+		}
+	}
+	c.hasOffset = true
+	c.offset = 0
+	return c.instant(nil)
+}
+
+// ForDates returns a copy of f that IgnoresZones.
+func (f *Format) ForDates() *Format {
+	dates := *f.orDefault()
+	dates.IgnoresZones = true
+	return &dates
 }
 
 // FromInt reads a timestamp from an integer of a format that has types, such as JSON or Avro.

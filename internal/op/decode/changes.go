@@ -43,6 +43,9 @@ func newChanges(f *catalog.Format, fields []catalog.Target, mem *vec.Arena, task
 		r := newSQLReader(t, mem, task)
 		if r != nil {
 			r.changes = true
+			if r.typ == sqlfunc.Date { // the same day in any zone
+				column.Local = nil
+			}
 			column.Kind, column.Array = r.element.Type.Kind, r.array
 			column.Holds, column.NonFinite = debeziumContents[r.typ], true
 			if r.typ.IsOpaque() {

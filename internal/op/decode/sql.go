@@ -40,7 +40,8 @@ type sqlReader struct {
 	warning  *plan.Warning // warns of integers whose unit is a guess; nil until the first such integer
 }
 
-// newSQLReader returns the reader of a field, or nil for a field that has no SQL type.
+// newSQLReader returns the reader of a field, or nil for a field that has no SQL type. It completes the TimeFormat of the
+// column.
 func newSQLReader(f catalog.Target, mem *vec.Arena, task *Task) *sqlReader {
 	if f.SQL == nil {
 		return nil
@@ -50,7 +51,10 @@ func newSQLReader(f catalog.Target, mem *vec.Arena, task *Task) *sqlReader {
 		memory: jsonMemory{Arena: mem, json: jsonvalue.Decoder{Exact: true}}, takesEmpty: hasEmptyValue(f.SQL.Type),
 		declared: f.SQL.Type,
 	}
-	r.element.TimeFormat = r.times
+	if r.typ == sqlfunc.Date {
+		f.Column.TimeFormat = r.times.ForDates()
+	}
+	r.element.TimeFormat = f.Column.TimeFormat
 	r.element.Reset(r.typ.Decoded(), 1)
 	return r
 }

@@ -136,7 +136,7 @@ func (r *sqlReader) literalTime(text string, refused error) (value.Value, bool) 
 // literalZone returns the zone of a literal that names none. ok is false if the options allow no literal. A zone alone
 // allows one for a timestamptz, because SET timezone gives every such column that option.
 func (r *sqlReader) literalZone() (_ *time.Location, ok bool) {
-	if r.times == nil {
+	if r.times == nil || *r.times == (timefmt.Format{IgnoresZones: true}) {
 		return time.UTC, true
 	}
 	onlyZone := r.times.Zone != nil && r.times.Unit == 0 && r.times.Layout == nil
