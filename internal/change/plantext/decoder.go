@@ -108,3 +108,15 @@ func TypeSetting(column string) string { return typeSettingMark + column }
 func ParseTypeSetting(setting string) (column string, ok bool) {
 	return strings.CutPrefix(setting, typeSettingMark)
 }
+
+const defaultSettingMark = "default of column "
+
+// DefaultSetting encodes the name of the source's setting that has the DEFAULT of a column:
+//
+//	default of column NAME
+func DefaultSetting(column string) string { return defaultSettingMark + column }
+
+// ParseDefaultSetting is the inverse of DefaultSetting. ok is false for the name of any other setting.
+func ParseDefaultSetting(setting string) (column string, ok bool) {
+	return strings.CutPrefix(setting, defaultSettingMark)
+}

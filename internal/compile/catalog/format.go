@@ -82,6 +82,7 @@ type Target struct {
 	Type   vec.Type
 	Column *vec.Column
 	SQL    *SQLColumn // nil unless the field is declared in SQL
+	Unused bool       // the field is only validated
 	// Set stores a value in row i by the SQL type. It is given to Schema.NewDecoder for the fields that have one.
 	Set func(c *vec.Column, i int, v value.Value) error
 }

@@ -13,6 +13,16 @@ type SQLColumn struct {
 	// Stored is set if a table keeps the column, which is then given the exact value of its type as it is read. In a
 	// stream, the queries that read the column do that.
 	Stored bool
+	// Default is what the column gets from a record that lacks it; nil for null.
+	Default *Default
+}
+
+// Default is the DEFAULT of a column.
+type Default struct {
+	// Text is the value, as PostgreSQL would write it.
+	Text string
+	// Unknown is set instead if the expression is not a constant, as now() and nextval() are not.
+	Unknown bool
 }
 
 // DeclareSQL makes the format read a column by its SQL type.

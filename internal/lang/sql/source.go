@@ -175,7 +175,7 @@ func (s *script) declareColumns(d *decl.Declaration) {
 		source.TimeDigest = timeDigest(t)
 		for _, c := range t.Columns {
 			source.SQLColumns = append(source.SQLColumns, catalog.SQLColumn{
-				Name: c.Name, Type: c.Type, Stored: t.Changes(),
+				Name: c.Name, Type: c.Type, Stored: t.Changes(), Default: t.Defaults[c.Name],
 			})
 		}
 	}

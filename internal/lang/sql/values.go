@@ -3,6 +3,7 @@ package sql
 import (
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/change/plantext"
@@ -20,6 +21,10 @@ func (s *script) describeValues(pl *plan.Plan) {
 		format := s.binder.Catalog.Sources[t.Name].Format
 		part := &pl.Definition.Sources[slices.IndexFunc(pl.Definition.Sources, func(p plan.Part) bool { return p.Name == t.Name })]
 		part.Settings = append(part.Settings, storedTypes(t)...)
+		for _, setting := range defaultSettings(t) {
+			part.Settings = append(part.Settings, setting)
+			pl.Text += fmt.Sprintf("\nsource %s %s %s\n", t.Name, setting.Name, setting.Value)
+		}
 		if t.Duplicates { // its rows are not stored under a primary key
 			continue
 		}
@@ -32,6 +37,19 @@ func (s *script) describeValues(pl *plan.Plan) {
 		}
 		pl.Misread = append(pl.Misread, func() *misread.Source { return columns.Of(table) })
 	}
+}
+
+// defaultSettings returns the settings that have the defaults of a table's columns. As in PostgreSQL, a new default
+// applies to the later records, so it needs no migration.
+func defaultSettings(t *sqlfile.Table) (all []plan.Setting) {
+	for _, c := range t.Columns {
+		if d := t.Defaults[c.Name]; d != nil && !d.Unknown {
+			all = append(all, plan.Setting{
+				Name: plantext.DefaultSetting(c.Name), Value: strconv.Quote(d.Text), Policy: true, Optional: true,
+			})
+		}
+	}
+	return all
 }
 
 // storedTypes returns the settings that say to which types a table converts its values before it stores them. They are

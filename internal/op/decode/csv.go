@@ -92,6 +92,9 @@ func (d *csvDecoder) Header(columns []string) error {
 // Lacks implements lacker.
 func (d *csvDecoder) Lacks(field string) bool { return slices.Contains(d.lacking, field) }
 
+// Omits implements omitter.
+func (d *csvDecoder) Omits(field string) bool { return d.Lacks(field) }
+
 // unnamedColumns returns the columns that a sink of all fields leaves out because the pipeline does not name them.
 func (d *csvDecoder) unnamedColumns(columns []string) (unnamed []unnamedColumn) {
 	for i, written := range columns {

@@ -135,6 +135,28 @@ func (d *jsonDecoder) Lacks(field string) bool {
 	return missing(field) && (!nested || missing(outer))
 }
 
+// Omits implements omitter.
+func (d *jsonDecoder) Omits(field string) bool {
+	if !d.isObject {
+		return field != "value"
+	}
+	return d.object.omits(field)
+}
+
+// omits reports whether the object that was scanned last lacks a path. The members of a null are null too.
+func (o *jsonObject) omits(path string) bool {
+	found := o.scan.Found()
+	if found[slices.Index(o.names, path)].Kind != jsonscan.Missing {
+		return false
+	}
+	outer, inner, nested := strings.Cut(path, ".")
+	if !nested {
+		return true
+	}
+	k := slices.Index(o.names, outer)
+	return found[k].Kind == jsonscan.Missing || found[k].Kind == jsonscan.Object && o.members[k].nested.omits(inner)
+}
+
 // set fills row i from the members that were found in doc. It handles the most common values itself.
 func (o *jsonObject) set(doc []byte, found []jsonscan.Span, i int, mem *jsonMemory) error {
 	members := o.members[:len(found)]

@@ -33,6 +33,7 @@ type decoder struct {
 	fields  []catalog.Target
 	mem     *vec.Arena
 	current schemaReader                 // the reader to use without a registry
+	omitted map[string]string            // that of the last record with a schema ID
 	readers schemaid.Cache[schemaReader] // the readers to use with a registry
 	lacking map[string]string            // the fields that the current file does not have
 }
@@ -41,6 +42,8 @@ type decoder struct {
 type schemaReader struct {
 	rows interface{ Read(b []byte, i int) error }
 	err  error // why no such record can be decoded, or nil
+	// omitted has the fields that such a record does not have, even after it is resolved to the pipeline's schema.
+	omitted map[string]string
 }
 
 // NewDecoder returns a decoder of the given fields for one task.
@@ -58,13 +61,15 @@ func (s Schemas) NewDecoder(fields []catalog.Target, mem *vec.Arena) catalog.Dec
 }
 
 func (d *decoder) avro(writer *schemacodec.AvroSchema) schemaReader {
-	targets := targetsOf(d.fields, cmp.Or(d.schemas.Avro, writer).Meaning)
+	readAs := cmp.Or(d.schemas.Avro, writer)
+	targets := targetsOf(d.fields, readAs.Meaning)
 	r, err := schemacodec.NewAvroReader(writer, d.schemas.Avro, targets, d.mem, decode.SetValue)
-	return schemaReader{r, err}
+	return schemaReader{r, err, readAs.Missing(d.names())}
 }
 
 func (d *decoder) proto(m *schemacodec.ProtoMessage) schemaReader {
-	return schemaReader{rows: schemacodec.NewProtoReader(m, targetsOf(d.fields, m.Meaning), d.mem, decode.SetValue)}
+	r := schemacodec.NewProtoReader(m, targetsOf(d.fields, m.Meaning), d.mem, decode.SetValue)
+	return schemaReader{rows: r, omitted: m.Missing(d.names())}
 }
 
 func (d *decoder) Header(header []string) error {
@@ -98,6 +103,16 @@ func (d *decoder) Lacks(field string) bool {
 	return lacks
 }
 
+// Omits reports whether the schema of the last record does not have a field. See decode.Defaults.
+func (d *decoder) Omits(field string) bool {
+	omitted := d.current.omitted
+	if d.schemas.Registry != nil {
+		omitted = d.omitted
+	}
+	_, omits := omitted[field]
+	return omits
+}
+
 func (d *decoder) Reset() {}
 
 // SetLookups implements schemaid.Decoder.
@@ -129,6 +144,7 @@ func (d *decoder) tagged(r *batch.Record, i int) error {
 	if known.err != nil {
 		return known.err
 	}
+	d.omitted = known.omitted
 	return known.rows.Read(data, i)
 }
 
@@ -138,7 +154,7 @@ func (d *decoder) readerOf(ctx context.Context, tag []byte) (_ schemaReader, las
 	switch {
 	case d.schemas.Proto != nil:
 		lasts, err := registry.Expect(ctx, tag, d.schemas.Proto)
-		return schemaReader{d.current.rows, err}, lasts
+		return schemaReader{d.current.rows, err, d.current.omitted}, lasts
 	case d.schemas.Protobuf:
 		m, err := registry.MessageOf(ctx, tag)
 		if err != nil {

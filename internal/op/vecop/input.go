@@ -41,6 +41,7 @@ type recordInput struct {
 	hasHeader bool
 	inPath    hive.Columns // of the file with that header
 	fromPath  decode.PartitionColumns
+	defaults  decode.Defaults
 
 	tombstones     bool    // a record without a value deletes a row of a table
 	deleted        []int32 // those records of the block
@@ -59,6 +60,7 @@ func newRecordInput(t *task) *recordInput {
 			continue
 		}
 		target := catalog.Target{Name: catalog.DataName(c.Name), Type: c.Type.Type, Column: t.root.column(c.ID), SQL: format.SQL[c.Name]}
+		target.Unused = c.Unused
 		switch path, inKey := catalog.KeyPath(c.Name); {
 		case c.Origin == rel.FromRecord && inKey:
 			target.Name = path
@@ -125,6 +127,7 @@ func (in *recordInput) header(columns []string) error {
 	}
 	in.inPath = inPath
 	in.fromPath = decode.NewPartitionColumns(in.decoder, in.fields, &in.mem, inPath)
+	in.defaults = decode.NewDefaults(in.decoder, in.fields, inPath)
 	in.columns = slices.Clone(columns)
 	err := in.decoder.Header(in.columns)
 	in.hasHeader = err == nil
@@ -198,6 +201,11 @@ func (in *recordInput) record(rec *batch.Record, i int) error {
 	}
 	if err := in.fromPath.Fill(i); err != nil {
 		return err
+	}
+	if len(in.defaults) > 0 {
+		if err := in.defaults.Fill(i); err != nil {
+			return err
+		}
 	}
 	if err := in.conformFields.Row(i); err != nil {
 		return err

@@ -117,6 +117,7 @@ func (r *reader) alterColumn(t *Table, cmd *ast.AlterTableCmd, at int, lenient b
 		}
 		t.Columns = slices.DeleteFunc(t.Columns, isColumn(cmd.Name))
 		delete(t.generated, cmd.Name)
+		delete(t.defaults, cmd.Name)
 		if slices.Contains(t.Key, cmd.Name) {
 			t.Key = nil
 		}
@@ -127,6 +128,8 @@ func (r *reader) alterColumn(t *Table, cmd *ast.AlterTableCmd, at int, lenient b
 			t.Misread = cmp.Or(t.Misread, r.binder.MisreadType(def.TypeName))
 			t.Columns[i].Collation = r.columnCollation(t, cmd.Name, def)
 		}
+	case ast.AlterTableType_AT_ColumnDefault:
+		t.setDefault(cmd.Name, cmd.Def)
 	case ast.AlterTableType_AT_SetExpression, ast.AlterTableType_AT_DropExpression:
 		t.generated[cmd.Name] = cmd.Def
 	case ast.AlterTableType_AT_SetNotNull, ast.AlterTableType_AT_DropNotNull:
@@ -206,6 +209,8 @@ func (r *reader) renameColumn(t *Table, old, name string, at int) {
 	}
 	if i := r.column(t.Relation, old, at); i >= 0 {
 		t.Columns[i].Name = name
+		t.defaults[name] = t.defaults[old]
+		delete(t.defaults, old)
 		t.renameInGenerated(old, name)
 		t.renameInUnique(old, name)
 	}

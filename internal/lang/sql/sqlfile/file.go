@@ -54,6 +54,8 @@ type File struct {
 	Warnings []string
 
 	called []*ast.CreateFunctionStmt // the functions that queries call
+	// withDefaults names the tables whose defaults apply to records: see writtenDefault.
+	withDefaults []string
 }
 
 // Definition locates the query of a view or a sink.

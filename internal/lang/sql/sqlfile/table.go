@@ -33,13 +33,16 @@ type Table struct {
 	Uncomputed []string
 	// GeneratedTime is set if the source computes its event time. Columns then lacks that column.
 	GeneratedTime *sqlquery.Generation
+	// Defaults has the values of the columns that a record lacks, by name.
+	Defaults map[string]*catalog.Default
 
 	with      []*ast.Node // the items of WITH (...)
 	keyName   string      // the name of the primary key constraint
 	keyAt     int
-	indexes   map[string][]string  // the columns of its unique indexes, by name
-	generated map[string]*ast.Node // the expressions of its generated columns, by name
-	children  []*Table             // its partitions, and the tables that inherit from it
+	indexes   map[string][]string       // the columns of its unique indexes, by name
+	generated map[string]*ast.Node      // the expressions of its generated columns, by name
+	defaults  map[string]writtenDefault // by the name of the column
+	children  []*Table                  // its partitions, and the tables that inherit from it
 	partition bool
 	sink      bool // an INSERT writes it
 	written   bool // the second pass has reached that INSERT
@@ -49,6 +52,7 @@ type Table struct {
 func (r *reader) createTable(s *ast.CreateStmt) {
 	t := &Table{Relation: r.newRelation(s.Relation), with: s.Options, indexes: map[string][]string{}}
 	t.generated = map[string]*ast.Node{}
+	t.defaults = map[string]writtenDefault{}
 	if s.IfNotExists && r.declared(t.Name) != nil {
 		return
 	}
@@ -61,6 +65,7 @@ func (r *reader) createTable(s *ast.CreateStmt) {
 		if parent := r.copyColumns(t, n.GetRangeVar(), t.partition); parent != nil {
 			parent.children = append(parent.children, t)
 			maps.Copy(t.generated, parent.generated)
+			maps.Copy(t.defaults, parent.defaults)
 		}
 	}
 	inherited := len(t.Columns)
@@ -70,8 +75,11 @@ func (r *reader) createTable(s *ast.CreateStmt) {
 		} else if def != nil {
 			r.addColumn(t, def)
 		} else if like := n.GetTableLikeClause(); like != nil {
-			const includingIndexes = 1 << 6
-			r.copyColumns(t, like.Relation, like.Options&includingIndexes != 0)
+			const includingDefaults, includingIndexes = 1 << 3, 1 << 6
+			from := r.copyColumns(t, like.Relation, like.Options&includingIndexes != 0)
+			if from != nil && like.Options&includingDefaults != 0 {
+				maps.Copy(t.defaults, from.defaults)
+			}
 		}
 	}
 	for _, n := range s.TableElts {
@@ -155,6 +163,8 @@ func (r *reader) constraint(t *Table, c *ast.Constraint, columns []string) (reli
 	case c.Contype == ast.ConstrType_CONSTR_UNIQUE:
 		t.noteUnique(columns)
 		return false
+	case c.Contype == ast.ConstrType_CONSTR_DEFAULT:
+		t.setDefault(columns[0], c.RawExpr)
 	case c.Contype == ast.ConstrType_CONSTR_GENERATED:
 		t.generated[columns[0]] = c.RawExpr
 	case c.Contype == ast.ConstrType_CONSTR_NOTNULL && !c.SkipValidation, c.Contype == ast.ConstrType_CONSTR_IDENTITY:
@@ -237,6 +247,7 @@ func (r *reader) declareTable(t *Table) {
 		r.checkKeyTypes(t)
 		r.eventTime(t)
 		r.takeEstimates(t)
+		r.bindDefaults(t)
 		t.HasHistory = slices.ContainsFunc(t.Options, func(o Option) bool { return o.Name() == "history" })
 		t.Duplicates = t.Key == nil && hasChanges(t.Options) && !slices.ContainsFunc(t.Columns, isColumn(catalog.OpField))
 	}

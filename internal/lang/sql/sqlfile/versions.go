@@ -35,7 +35,7 @@ func (f *File) divide() divided {
 			}
 			continue
 		}
-		pieces := f.SplitAtOptions(s, withUsedStrings(s.Stmt))
+		pieces := f.SplitAtOptions(s, f.withUsedStrings(s.Stmt))
 		if pieces == nil {
 			return divided{}
 		}
@@ -63,7 +63,7 @@ func ignoresDrift(v *ast.ViewStmt) bool {
 
 // withoutImport returns what divide needs of the file's own statements.
 func (f *File) withoutImport() *File {
-	own := &File{File: f.Merged.own}
+	own := &File{File: f.Merged.own, withDefaults: f.withDefaults}
 	for _, s := range own.Statements {
 		function := s.Stmt.GetCreateFunctionStmt()
 		isIt := func(c *ast.CreateFunctionStmt) bool { return nameOfParts(c.Funcname) == nameOfParts(function.Funcname) }
@@ -98,7 +98,8 @@ func (r *reader) isInScript(n *ast.Node) bool {
 
 // withUsedStrings returns the parts of a statement whose strings can affect a result. The script has no others, because a
 // dump can have keys and passwords in defaults, indexes and the settings of functions.
-func withUsedStrings(statement *ast.Node) (used []*ast.Node) {
+func (f *File) withUsedStrings(statement *ast.Node) (used []*ast.Node) {
+	usesDefaults := f.usesDefaults(statement)
 	isDomain := statement.GetCreateDomainStmt() != nil || statement.GetAlterDomainStmt() != nil
 	parse.Walk(statement, func(n *ast.Node) bool {
 		var isUsed bool
@@ -110,9 +111,11 @@ func withUsedStrings(statement *ast.Node) (used []*ast.Node) {
 			isUsed = n == statement || strings.EqualFold(s.VariableSetStmt.Name, searchPath)
 		case *ast.Node_Constraint:
 			kind := s.Constraint.Contype
-			isUsed = kind == ast.ConstrType_CONSTR_GENERATED || isDomain && kind == ast.ConstrType_CONSTR_CHECK
+			isUsed = kind == ast.ConstrType_CONSTR_GENERATED || isDomain && kind == ast.ConstrType_CONSTR_CHECK ||
+				usesDefaults && kind == ast.ConstrType_CONSTR_DEFAULT
 		case *ast.Node_AlterTableCmd:
-			isUsed = s.AlterTableCmd.Subtype == ast.AlterTableType_AT_SetExpression
+			kind := s.AlterTableCmd.Subtype
+			isUsed = kind == ast.AlterTableType_AT_SetExpression || usesDefaults && kind == ast.AlterTableType_AT_ColumnDefault
 		}
 		if isUsed {
 			used = append(used, n)
