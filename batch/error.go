@@ -55,6 +55,7 @@ const (
 
 	CodeIncompleteTransaction Code = "incomplete_transaction" // a source database's transaction can never be complete
 	CodeColumnMissing         Code = "column_missing"         // change events lack a column that earlier ones had
+	CodeSharedKey             Code = "shared_key"             // change events of several servers or tables have the same key
 	CodeStale                 Code = "stale"                  // the rows may be older than the reader accepts
 	CodeViewFailed            Code = "view_failed"            // a view can't be read, because its query fails on a row
 	CodeChangesMissed         Code = "changes_missed"         // changes of a source database were or may have been missed

@@ -46,6 +46,8 @@ type ChangeOrigin struct {
 	OneServer bool
 	// Shards says that events with different names of servers are known to come from different servers.
 	Shards bool
+	// SharedKeys says that a key stands for the same row on all servers and in all database tables.
+	SharedKeys bool
 }
 
 // RowImage is a row, or a part of one. The zero value stands for no row.

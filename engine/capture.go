@@ -138,6 +138,7 @@ func (c *capturer[K, V]) add(rc *rec, from codec.ChangeEvent[V]) {
 	e.Incremental = from.Origin.Incremental
 	e.OneServer = from.Origin.OneServer
 	e.Shards = from.Origin.Shards
+	e.SharedKeys = from.Origin.SharedKeys
 	if c.timed {
 		e.Time = rc.time
 	}

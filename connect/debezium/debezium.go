@@ -157,7 +157,7 @@ func (f Format[V]) Dates(columns ...string) Format[V] {
 }
 
 // Renamed declares that the database has renamed a column. An event that lacks the column is read under the first of the
-// new names that it has. Without Renamed or [Format.Dropped], the run stops at an event whose schema lacks a column that
+// new names that it has. Without Renamed or [Format.Dropped], the run stops at an event that lacks a column which
 // earlier events had.
 func (f Format[V]) Renamed(column string, newNames ...string) Format[V] {
 	renamed := map[string][]string{}
@@ -169,6 +169,21 @@ func (f Format[V]) Renamed(column string, newNames ...string) Format[V] {
 // Dropped declares that the database has dropped columns. They are null in the events that lack them.
 func (f Format[V]) Dropped(columns ...string) Format[V] {
 	f.options.Dropped = slices.Concat(f.options.Dropped, columns)
+	return f
+}
+
+// OmitsNulls says that the converter leaves out the columns that are null. A run can then not see that the database has
+// renamed or dropped a column, unless the events have schemas.
+func (f Format[V]) OmitsNulls() Format[V] {
+	f.options.OmitsNulls = true
+	return f
+}
+
+// SharedKeys says that a key stands for the same row on all servers and in all database tables, as when rows move between
+// shards. Without it, the run stops at a key that has events from two of them. For shards that number their own rows,
+// use [Format.Topic] instead.
+func (f Format[V]) SharedKeys() Format[V] {
+	f.options.SharedKeys = true
 	return f
 }
 
@@ -339,6 +354,7 @@ func (d *decoder[V]) Decode(r *batch.Record, into *codec.ChangeEvent[V]) error {
 	into.Origin.Unverified = e.Unverified
 	into.Origin.Incremental = e.Incremental
 	into.Origin.OneServer = e.OneServer
+	into.Origin.SharedKeys = e.SharedKeys
 	into.Origin.Shards = e.Shards || d.topicColumn != ""
 	if d.topicColumn != "" {
 		e.Position = e.Position.InTopic(d.topic)

@@ -23,7 +23,8 @@ type RowColumns struct {
 }
 
 // OnNewRow makes the decoder call f for each new row of a table that it has decoded, and for each delete whose schema
-// describes such a row. It does not call f for MongoDB's documents, whose fields may come and go.
+// describes such a row. It does not call f for MongoDB's documents, whose fields may come and go, nor for the events
+// that Options.OmitsNulls is about.
 func (d *Decoder) OnNewRow(f func(RowColumns)) { d.onNewRow = f }
 
 // Renamed returns Options.Renamed.
@@ -32,7 +33,7 @@ func (d *Decoder) Renamed() map[string][]string { return d.renamed }
 // reportColumns passes the columns of the current event's new row to the function of OnNewRow.
 func (d *Decoder) reportColumns(r *batch.Record, e *Event) {
 	p := &d.parts
-	if d.onNewRow == nil || p.FlatDocument {
+	if d.onNewRow == nil || p.FlatDocument || d.omitsNulls && p.Types == nil {
 		return
 	}
 	d.lacking = d.lacking[:0]

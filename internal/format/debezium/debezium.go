@@ -40,14 +40,18 @@ type Options struct {
 	OneServer bool
 	// Shards says that each source.name is another server. It only prevents the error for events that leave this open.
 	Shards bool
+	// SharedKeys says that a key stands for the same row on all servers and in all database tables.
+	SharedKeys bool
 
 	// Renamed lists the other names of some columns. They are read, in order, from an event that lacks the column.
 	Renamed map[string][]string
 	// Dropped lists the columns that events may cease to have.
 	Dropped []string
+	// OmitsNulls says that an event without a schema leaves out the columns that are null.
+	OmitsNulls bool
 }
 
-// Describe returns the options that are set, for plan text. It leaves out Shards, Renamed and Dropped.
+// Describe returns the options that are set, for plan text. It leaves out those that can be set without a migration.
 func (o Options) Describe() (text string) {
 	if len(o.Scales) > 0 {
 		text += fmt.Sprint(" scales ", o.Scales) // sorted by key
@@ -153,6 +157,7 @@ type Event struct {
 	Incremental bool
 	OneServer   bool // see Options
 	Shards      bool // see Options
+	SharedKeys  bool // see Options
 	// Row is the new row. For a delete or a tombstone it holds what is known of the old one, often only the key.
 	Row []value.Value
 	// Before is what is known of the old row of an update; otherwise nil.
@@ -180,6 +185,7 @@ type Decoder struct {
 	flattened   bool
 	oneServer   bool
 	shards      bool
+	sharedKeys  bool
 	mem         *vec.Arena
 	placeholder placeholder
 	keys        schemaid.Keys
@@ -190,10 +196,11 @@ type Decoder struct {
 	spare       []int  // memory for the lists of later events
 	buf         []byte
 
-	onNewRow func(RowColumns)    // may be nil
-	renamed  map[string][]string // see Options
-	dropped  []string            // see Options
-	lacking  []int               // see RowColumns
+	onNewRow   func(RowColumns)    // may be nil
+	renamed    map[string][]string // see Options
+	dropped    []string            // see Options
+	omitsNulls bool                // see Options
+	lacking    []int               // see RowColumns
 }
 
 // NewDecoder returns a decoder of the given columns. Values refer to the record or to mem.
@@ -209,6 +216,8 @@ func NewDecoder(o Options, columns []Column, newReader NewReader, mem *vec.Arena
 	d.renamed, d.dropped = o.Renamed, o.Dropped
 	d.oneServer = o.OneServer
 	d.shards = o.Shards
+	d.sharedKeys = o.SharedKeys
+	d.omitsNulls = o.OmitsNulls
 	newReader = withRenamed(newReader, o.Renamed)
 	if o.Flattened {
 		d.reader = newFlatReader(columns, newReader, mem)
@@ -293,6 +302,7 @@ func (d *Decoder) locate(r *batch.Record, e *Event) {
 	e.Number = source.number()
 	e.OneServer = d.oneServer
 	e.Shards = d.shards
+	e.SharedKeys = d.sharedKeys
 	if d.oneServer {
 		e.Position.Log = 0
 	}

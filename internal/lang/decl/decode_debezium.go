@@ -58,12 +58,20 @@ func debeziumField() *setting.Field {
 				Doc: "The columns that the database has dropped. They are null in the events that lack them.",
 			},
 			{
+				Name: "omits_nulls", Kind: setting.Bool, Default: "false",
+				Doc: "For JSON without schemas: whether the converter leaves out the columns that are null.",
+			},
+			{
 				Name: "placeholder", Kind: setting.String, Default: "Debezium's",
 				Doc: "The connector's `unavailable.value.placeholder`.",
 			},
 			{
 				Name: "one_server", Kind: setting.Bool, Default: "none",
 				Doc: "Whether all events come from one server, although the connector's `topic.prefix` has changed. Set `false` for shards.",
+			},
+			{
+				Name: "shared_keys", Kind: setting.Bool, Default: "false",
+				Doc: "Whether a key stands for the same row on all servers and in all database tables.",
 			},
 			{
 				Name: "transactions", Kind: setting.Name, Default: "none", Example: "transactions: commits",
@@ -94,6 +102,12 @@ func (b *reader) readDebezium(s *Source, dir string) {
 	if one := n.Get("one_server"); one != nil {
 		d.Changes.OneServer = one.Bool
 		d.Changes.Shards = !one.Bool
+	}
+	if shared := n.Get("shared_keys"); shared != nil {
+		d.Changes.SharedKeys = shared.Bool
+	}
+	if omits := n.Get("omits_nulls"); omits != nil {
+		d.Changes.OmitsNulls = omits.Bool
 	}
 	if scales := n.Get("scales"); scales != nil {
 		d.Changes.Scales = map[string]int{}

@@ -64,7 +64,7 @@ func (s *ColumnSender) SendBlock(tc *plan.TaskContext, d *Decoded, b Block) erro
 			Op: from.Op, Position: from.Position, Table: from.Table, KeyChange: from.KeyChange, Flattened: from.Flattened,
 			Origin: plan.Origin{Partition: tc.Partition, Offset: b.Records[i].Offset},
 			Hidden: takeFirst(&b.Removed, i), Unverified: from.Unverified, Incremental: from.Incremental,
-			OneServer: from.OneServer, Shards: from.Shards || s.Topic != nil,
+			OneServer: from.OneServer, Shards: from.Shards || s.Topic != nil, SharedKeys: from.SharedKeys,
 		}
 		if s.Topic != nil {
 			e.Position = e.Position.InTopic(tc.Partition.Topic)

@@ -39,6 +39,7 @@ type Event struct {
 	Incremental bool
 	// OneServer and Shards are those of debezium.Options. A topic in the key implies Shards.
 	OneServer, Shards bool
+	SharedKeys        bool // see debezium.Options
 
 	// Time is the event time of a new row, if the table needs it. For another event it is the fallback for Position.Time.
 	Time int64
@@ -73,7 +74,7 @@ func Nanos(millis int64) int64 {
 func (e *Event) DeleteOf(oldKey []byte) *Event {
 	return &Event{
 		Op: debezium.OpDelete, Position: e.Position, Table: e.Table, KeyChange: true, Key: oldKey, Origin: e.Origin,
-		Before: e.Before, Time: e.Time,
+		Before: e.Before, Time: e.Time, SharedKeys: e.SharedKeys,
 	}
 }
 
@@ -117,6 +118,7 @@ func readWaiting(b []byte) (events []Event, _ error) {
 func readEvent(b []byte) (Event, error) {
 	r := enc.NewReader(b)
 	e := Event{Op: debezium.Op(r.Byte()), KeyChange: r.Bool(), Position: debezium.ReadPosition(r), Table: r.String()}
+	e.SharedKeys = true // the event has been checked before it began to wait
 	e.Key, e.Row = r.Bytes(), r.Bytes()
 	for range r.Count(1) {
 		e.Unchanged = append(e.Unchanged, int(r.Uvarint()))

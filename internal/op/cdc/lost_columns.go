@@ -8,6 +8,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/format/debezium"
 	"github.com/tridentd/tridentd/internal/op/opstate"
@@ -252,18 +253,13 @@ func (o *columnWatch) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_
 	if err != nil {
 		return nil, false, err
 	}
-	warned := map[string]bool{}
 	err = eachColumn(deltas, func(kind byte, column string, at *sighting) error {
 		hadOn := func(log int64) bool {
 			first, had := earliest[serverColumn{column, log}]
 			return had && at.follows(&first)
 		}
-		switch lost := kind != hasColumns && (hadOn(at.position.Log) || hadOn(0)); {
-		case lost && kind == schemaLacks:
-			return o.lostError(column, at)
-		case lost && !warned[column]:
-			warned[column] = true
-			c.Warn(o.lostWarning(column, at))
+		if kind != hasColumns && (hadOn(at.position.Log) || hadOn(0)) {
+			return o.lostError(kind, column, at)
 		}
 		return nil
 	})
@@ -292,20 +288,18 @@ func eachColumn(deltas [][]byte, f func(kind byte, column string, at *sighting) 
 	return nil
 }
 
-func (o *columnWatch) lostError(column string, at *sighting) error {
-	cause := fmt.Errorf("the event's schema lacks the column %s, which earlier events had: "+
-		"the database has renamed or dropped it", column)
-	remedy := o.sources[at.Partition.Source].Remedy(column)
-	return batch.NewError(batch.Permanent, batch.CodeColumnMissing, "decode", cause, remedy).At(at.Partition, at.Offset)
-}
+var setOmitsNulls = phrase.Set(phrase.Option("omits_nulls", "true").Where("under decode.debezium").InGo("debezium.Format.OmitsNulls"))
 
-func (o *columnWatch) lostWarning(column string, at *sighting) plan.Warning {
-	return plan.Warning{
-		Subject: "source " + at.Partition.Source + ", column " + column,
-		Text: fmt.Sprintf("the event at offset %d of %v lacks this column, which earlier events had; "+
-			"it is read as null, and replaces the stored value", at.Offset, at.Partition),
-		Remedy: o.sources[at.Partition.Source].Remedy(column) + "; to restore values that are lost, take a new snapshot",
+func (o *columnWatch) lostError(kind byte, column string, at *sighting) error {
+	subject := "the event's schema"
+	remedy := phrase.Of("%s", o.sources[at.Partition.Source].Remedy(column))
+	if kind == rowLacks {
+		subject = "the event"
+		remedy = phrase.Of("%s; if the converter leaves out the columns that are null, %s", remedy, setOmitsNulls)
 	}
+	cause := fmt.Errorf("%s lacks the column %s, which earlier events had: the database may have renamed or dropped it",
+		subject, column)
+	return phrase.NewError(batch.Permanent, batch.CodeColumnMissing, "decode", cause, remedy).At(at.Partition, at.Offset)
 }
 
 // DescribeRetention implements plan.RetentionDescriber.

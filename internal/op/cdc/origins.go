@@ -9,7 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/format/debezium"
 )
 
-// origins lets a warning name the topic of a stored row, whose position has only a checksum of its server's name. No
+// origins lets an error name the topic of a stored row, whose position has only a checksum of its server's name. No
 // result may depend on it: in a cluster, it is empty except on the worker that reads the log.
 type origins struct {
 	lanes atomic.Pointer[map[laneID]*lane]

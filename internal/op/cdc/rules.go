@@ -24,10 +24,10 @@ type rules struct {
 	ttl      *plan.TTL
 	mover    *mover // nil in the table's operator, which applies no event that moves a row
 
-	origins   *origins // see warnOfSharedKey
+	origins   *origins // see checkSharedKey
 	hasArrays bool     // see warnOfLostArray
 	// These warnings can apply to every row. A batch shows only the first of each, so later ones are not formatted.
-	warned struct{ unverified, sharedKey, otherServer, unknownServer, snapshot bool }
+	warned struct{ unverified, otherServer, unknownServer, snapshot bool }
 }
 
 // take applies an event other than a truncate, or makes it wait.
@@ -43,7 +43,9 @@ func (o *rules) take(x *entry, e *Event) error {
 		return nil
 	}
 	o.warnIfOvertaken(x, e)
-	o.warnOfSharedKey(x, e)
+	if err := o.checkSharedKey(x, e); err != nil {
+		return err
+	}
 	switch {
 	case o.obsolete(x, e) || x.restoresDeleted(e):
 		o.warnOfLateSnapshot(e)

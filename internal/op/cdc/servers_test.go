@@ -1,6 +1,7 @@
 package cdc
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -74,7 +75,7 @@ func TestTrimmedTopicsWithOneServerName(t *testing.T) {
 	x.takeWarning("tells the events of east and west apart")
 }
 
-func TestTheWarningOfASharedKeyNamesBothOrigins(t *testing.T) {
+func TestTheErrorOfASharedKeyNamesBothOrigins(t *testing.T) {
 	insert := func(server int32, topic, table string) Event {
 		e := on(server, change(debezium.OpInsert, 1, 2, "a", "1"))
 		e.Table = table
@@ -85,11 +86,14 @@ func TestTheWarningOfASharedKeyNamesBothOrigins(t *testing.T) {
 	for _, second := range []Event{insert(west, "west.orders", "orders"), insert(east, "east.archive", "archive")} {
 		for _, batches := range [][][]Event{{{first, second}}, {{first}, {second}}} {
 			x := newStore(t)
+			x.stopped = new([]error)
 			for _, events := range batches {
 				x.apply(events...)
 			}
-			x.takeWarning("from table orders in east.orders, and from table " + second.Table +
-				" at offset 0 of " + second.Origin.Partition.String())
+			want := "from table orders in east.orders, and from table " + second.Table
+			if got := fmt.Sprint(*x.stopped); !strings.Contains(got, want) || !strings.Contains(got, second.Origin.Partition.Topic) {
+				t.Errorf("the errors are %s, want %q", got, want)
+			}
 		}
 	}
 	const withoutLog = "table orders on the server that changed it at 1970-01-01T00:00:00.005Z"

@@ -1,13 +1,11 @@
 package cdc
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
-	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/format/debezium"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -58,25 +56,6 @@ func (o *logReader) warnOfSeveralTopics() {
 		Text: "no source.name tells the events of " + slices.Min(pairs) + " apart; if those are shards, they overwrite " +
 			"and truncate each other's rows",
 		Remedy: o.c.Speller.Sprintf("to keep their rows apart, %s; %s", keyByTopic, OneServerRemedy),
-	})
-}
-
-// warnOfSharedKey warns if an event meets a row of another server or database table, or a delete of another server, whose
-// tombstone may still follow. That is right after a rename, and wrong for shards that share keys.
-func (o *rules) warnOfSharedKey(x *entry, e *Event) {
-	otherServer := !e.Position.SameLog(x.position)
-	otherTable := x.live && e.Table != x.table && e.Table != "" && x.table != ""
-	if o.warned.sharedKey || !otherServer && !otherTable {
-		return
-	}
-	o.warned.sharedKey = true
-	o.c.Warn(plan.Warning{
-		Subject: "table " + o.table + ", key of several shards",
-		Text: fmt.Sprintf("the key %s has events from two servers or database tables: from %s, "+
-			"and from %s at offset %d of %v; if those are different rows, they overwrite each other",
-			value.KeyText(e.Key), o.origins.describe(x.table, x.position),
-			describeTable(e.Table), e.Origin.Offset, e.Origin.Partition),
-		Remedy: o.c.Speller.Sprintf("to keep the rows of each topic apart, %s; %s", keyByTopic, RenamedServerRemedy),
 	})
 }
 

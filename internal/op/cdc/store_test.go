@@ -39,6 +39,8 @@ type store struct {
 	withoutServers bool
 	warnings       []plan.Warning
 	rejected       []string
+	// stopped collects the errors of the operators if it is not nil. Otherwise they fail the test.
+	stopped *[]error
 
 	// These describe the current batch.
 	task   *plan.TaskContext
@@ -175,6 +177,10 @@ func (x *store) operate(e *plan.Exchange, next plan.StageTask, deltas map[string
 	for len(deltas) > 0 {
 		key := slices.Min(slices.Collect(maps.Keys(deltas)))
 		val, keep, err := op.Key(c, []byte(key), x.states[name][key], deltas[key])
+		if err != nil && x.stopped != nil {
+			*x.stopped = append(*x.stopped, err)
+			return
+		}
 		x.check(err)
 		delete(deltas, key)
 		delete(x.timers[name], key)

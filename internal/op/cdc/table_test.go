@@ -264,6 +264,7 @@ func randomEvents(r *rand.Rand, base int64) (events []Event) {
 		if r.IntN(8) == 0 {
 			e.Position = e.Position.Basic()
 		}
+		e.SharedKeys = true
 		e.KeyChange = r.IntN(3) == 0
 		if e.Op.Sets() {
 			e.Row = rowOf("a", fmt.Sprint(r.IntN(4)))

@@ -53,7 +53,7 @@ const (
 	wireUnchanged
 	wireBefore
 	wirePartition // the turn does not imply it
-	wireOptions   // Time, Hidden, Unverified, Incremental, OneServer and Shards
+	wireOptions   // Time, Hidden, and the marks and settings that few events have
 )
 
 // Sender sends the events of one task to a table.
@@ -125,7 +125,7 @@ func (s *Sender) taskOf(tc *plan.TaskContext) uint64 {
 // appendDelta appends the event's delta. For the table, body is the row and images is set. For the log, it is the key.
 func (e *Event) appendDelta(b []byte, of *batch.Batch, body []byte, images bool) []byte {
 	implied := e.turn.task < uint64(len(of.Ranges)) && of.Ranges[e.turn.task].Partition == e.Origin.Partition
-	hasOptions := e.Time != 0 || e.Hidden || e.Unverified || e.Incremental || e.OneServer || e.Shards
+	hasOptions := e.Time != 0 || e.Hidden || e.Unverified || e.Incremental || e.OneServer || e.Shards || e.SharedKeys
 	flags := flag(wireKeyChange, e.KeyChange) | flag(wireDetailed, e.detailed) | flag(wireUnlogged, e.Unlogged) |
 		flag(wireFlattened, e.Flattened) | flag(wirePartition, !implied) | flag(wireOptions, hasOptions) |
 		flag(wireUnchanged, images && len(e.Unchanged) > 0) | flag(wireBefore, images && e.Before != nil)
@@ -145,6 +145,7 @@ func (e *Event) appendDelta(b []byte, of *batch.Batch, body []byte, images bool)
 		b = enc.AppendBool(b, e.Incremental)
 		b = enc.AppendBool(b, e.OneServer)
 		b = enc.AppendBool(b, e.Shards)
+		b = enc.AppendBool(b, e.SharedKeys)
 	}
 	if !implied {
 		b = appendPartition(b, e.Origin.Partition)
@@ -181,6 +182,7 @@ func (e *Event) readDelta(r *enc.Reader, of *batch.Batch, key []byte) {
 	e.Incremental = false
 	e.OneServer = false
 	e.Shards = false
+	e.SharedKeys = false
 	if flags&wireOptions != 0 {
 		e.Time = r.Varint()
 		e.Hidden = r.Bool()
@@ -188,6 +190,7 @@ func (e *Event) readDelta(r *enc.Reader, of *batch.Batch, key []byte) {
 		e.Incremental = r.Bool()
 		e.OneServer = r.Bool()
 		e.Shards = r.Bool()
+		e.SharedKeys = r.Bool()
 	}
 	switch {
 	case flags&wirePartition != 0:

@@ -43,7 +43,7 @@ func expectText(t *testing.T, printed string, parts ...string) {
 // Each change of the columns comes as the first event after a restart, and the first also after a migration.
 // The test follows the remedies.
 func TestRemedyForColumnMissing(t *testing.T) {
-	for _, format := range []string{"schemas", "avro"} {
+	for _, format := range []string{"schemas", "avro", "plain"} {
 		t.Run(format, func(t *testing.T) {
 			t.Parallel()
 			p, lines := newProject(t), recorded(t, "testdata", "default", format, "orders")
@@ -72,22 +72,32 @@ func TestRemedyForColumnMissing(t *testing.T) {
 	}
 }
 
-func TestLostColumnWithoutSchemasWarns(t *testing.T) {
+func TestAConverterThatOmitsNulls(t *testing.T) {
 	t.Parallel()
-	p, lines := newProject(t), recorded(t, "testdata", "default", "plain", "orders")
+	p := newProject(t)
 	source := newEvents(p, "plain")
-	source.add(lines[:2]...)
+	source.add(`{"op":"c","after":{"id":1,"amount":10,"note":"a"},"source":{"table":"orders","lsn":1}}`)
 	p.run(0, ordersPipeline(source, ""))
-	source.add(lines[2])
-	expectText(t, p.run(0, ordersPipeline(source, "")), "column amount", "which earlier events had")
-	p.expectOrders("1,,a\n2,5,b\n")
+	source.add(`{"op":"u","after":{"id":1,"amount":10},"source":{"table":"orders","lsn":2}}`)
+	expectText(t, p.run(exitStopped, ordersPipeline(source, "")), "lacks the column note", "omits_nulls = ")
+	p.expectOrders("1,10,a\n")
+	p.run(0, ordersPipeline(source, ", omits_nulls = true"))
+	p.expectOrders("1,10,\n")
+}
 
-	source.add(lines[2:]...)
-	printed := p.run(0, ordersPipeline(source, ", renamed.amount = 'net_amount', dropped = 'note'"))
-	if strings.Contains(printed, "which earlier events had") {
-		t.Errorf("the run warns of a declared change:\n%s", printed)
-	}
-	p.expectOrders("1,11,a\n2,6,\n")
+func TestRemedyForSharedKey(t *testing.T) {
+	t.Parallel()
+	p := newProject(t)
+	source := newEvents(p, "plain")
+	source.add(`{"op":"c","after":{"id":1,"amount":10,"note":"a"},"source":{"name":"east","table":"orders","ts_ms":1}}`)
+	p.run(0, ordersPipeline(source, ""))
+	source.add(`{"op":"c","after":{"id":1,"amount":5,"note":"b"},"source":{"name":"west","table":"orders","ts_ms":2}}`)
+	expectText(t, p.run(exitStopped, ordersPipeline(source, "")), string(batch.CodeSharedKey), "_topic", "shared_keys = ")
+	p.expectOrders("1,10,a\n")
+	p.run(0, ordersPipeline(source, ", shared_keys = true"))
+	p.expectOrders("1,5,b\n")
+
+	p.expectSum(summing("_topic text, id int, amount int, PRIMARY KEY (_topic, id)", source.options, "amount"), "15")
 }
 
 // Seen from its new name, a renamed column is an added one. Its earlier events may come late, or be repeated.
