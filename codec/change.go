@@ -42,6 +42,13 @@ type ChangeOrigin struct {
 	Flattened bool
 	// Incremental marks a row of an incremental snapshot.
 	Incremental bool
+	// Marked says that the connector marks the last row of a snapshot. Otherwise only a change separates two snapshots.
+	Marked bool
+	// EndsSnapshot marks the last row that a snapshot has read from its table.
+	EndsSnapshot bool
+	// WholeSnapshots says that a new snapshot deletes the rows that it lacks, and PartialSnapshots that it keeps them.
+	// Without either, such a row stops the run.
+	WholeSnapshots, PartialSnapshots bool
 	// OneServer says that the events of all topics are known to come from one database server.
 	OneServer bool
 	// Shards says that events with different names of servers are known to come from different servers.

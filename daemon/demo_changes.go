@@ -95,7 +95,7 @@ func newShopDatabase(lastOrder int64) (db *shopDatabase, snapshot []rowChange) {
 	db = &shopDatabase{lastOrder: lastOrder}
 	op := "r"
 	if lastOrder > 0 {
-		op = "u" // a demo that resumes resets the rows, because a second snapshot would cause a warning
+		op = "u" // a demo that resumes resets the rows, because its snapshots have no positions to tell them apart
 	}
 	for i, first := range shopFirstNames {
 		for j, last := range shopLastNames {

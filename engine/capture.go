@@ -137,6 +137,13 @@ func (c *capturer[K, V]) add(rc *rec, from codec.ChangeEvent[V]) {
 	e.Position, e.Origin = positionOf(&from), plan.Origin{Partition: rc.tc.Partition, Offset: rc.offset}
 	e.Incremental = from.Origin.Incremental
 	e.OneServer = from.Origin.OneServer
+	e.Unmarked = e.Op == debezium.OpSnapshot && !from.Origin.Marked
+	e.EndsSnapshot = from.Origin.EndsSnapshot
+	if from.Origin.WholeSnapshots {
+		e.Snapshots = debezium.WholeSnapshots
+	} else if from.Origin.PartialSnapshots {
+		e.Snapshots = debezium.PartialSnapshots
+	}
 	e.Shards = from.Origin.Shards
 	e.SharedKeys = from.Origin.SharedKeys
 	if c.timed {
@@ -280,7 +287,7 @@ func (p *Pipeline) watchColumns(pl *plan.Plan) {
 	sources := map[string]cdc.ChangeSource{}
 	for _, s := range p.sources {
 		if s.changes != nil {
-			sources[s.plan.ID] = cdc.ChangeSource{Renamed: s.changes.Renamed(), Remedy: remedy}
+			sources[s.plan.ID] = cdc.ChangeSource{Renamed: s.changes.Renamed(), Snapshots: s.changes.Snapshots(), Remedy: remedy}
 		}
 	}
 	cdc.WatchColumns(pl, sources)

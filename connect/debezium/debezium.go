@@ -220,6 +220,19 @@ func (f Format[V]) Shards() Format[V] {
 	return f
 }
 
+// WholeSnapshots says that the connector's initial and blocking snapshots have all rows, so a table deletes those that a
+// new one lacks. Without it or [Format.PartialSnapshots], the run stops at such a row.
+func (f Format[V]) WholeSnapshots() Format[V] {
+	f.options.Snapshots = debezium.WholeSnapshots
+	return f
+}
+
+// PartialSnapshots says that the connector's snapshots can have a filter, so a table keeps the rows that a new one lacks.
+func (f Format[V]) PartialSnapshots() Format[V] {
+	f.options.Snapshots = debezium.PartialSnapshots
+	return f
+}
+
 // Placeholder is the connector's unavailable.value.placeholder, if that is not the default.
 func (f Format[V]) Placeholder(text string) Format[V] { f.options.Placeholder = text; return f }
 
@@ -353,6 +366,10 @@ func (d *decoder[V]) Decode(r *batch.Record, into *codec.ChangeEvent[V]) error {
 	into.Origin = codec.ChangeOrigin{Unlogged: d.namesOf(e.Unlogged), Unkeyed: d.namesOf(e.Unkeyed), Flattened: e.Flattened}
 	into.Origin.Unverified = e.Unverified
 	into.Origin.Incremental = e.Incremental
+	into.Origin.Marked = e.Mark != debezium.Unmarked
+	into.Origin.EndsSnapshot = e.Mark == debezium.LastRow
+	into.Origin.WholeSnapshots = e.Snapshots == debezium.WholeSnapshots
+	into.Origin.PartialSnapshots = e.Snapshots == debezium.PartialSnapshots
 	into.Origin.OneServer = e.OneServer
 	into.Origin.SharedKeys = e.SharedKeys
 	into.Origin.Shards = e.Shards || d.topicColumn != ""

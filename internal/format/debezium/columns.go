@@ -30,6 +30,9 @@ func (d *Decoder) OnNewRow(f func(RowColumns)) { d.onNewRow = f }
 // Renamed returns Options.Renamed.
 func (d *Decoder) Renamed() map[string][]string { return d.renamed }
 
+// Snapshots returns Options.Snapshots.
+func (d *Decoder) Snapshots() Snapshots { return d.snapshots }
+
 // reportColumns passes the columns of the current event's new row to the function of OnNewRow.
 func (d *Decoder) reportColumns(r *batch.Record, e *Event) {
 	p := &d.parts

@@ -42,6 +42,8 @@ type Options struct {
 	Shards bool
 	// SharedKeys says that a key stands for the same row on all servers and in all database tables.
 	SharedKeys bool
+	// Snapshots says what to do with the rows that a new snapshot lacks.
+	Snapshots Snapshots
 
 	// Renamed lists the other names of some columns. They are read, in order, from an event that lacks the column.
 	Renamed map[string][]string
@@ -155,9 +157,10 @@ type Event struct {
 	Number    int64  // the row's number among those at its binlog position, from 1; 0 if it is unknown
 	// Incremental marks a row of an incremental snapshot. Those of PostgreSQL are recognized even without their Mark.
 	Incremental bool
-	OneServer   bool // see Options
-	Shards      bool // see Options
-	SharedKeys  bool // see Options
+	OneServer   bool      // see Options
+	Shards      bool      // see Options
+	SharedKeys  bool      // see Options
+	Snapshots   Snapshots // see Options
 	// Row is the new row. For a delete or a tombstone it holds what is known of the old one, often only the key.
 	Row []value.Value
 	// Before is what is known of the old row of an update; otherwise nil.
@@ -186,6 +189,7 @@ type Decoder struct {
 	oneServer   bool
 	shards      bool
 	sharedKeys  bool
+	snapshots   Snapshots
 	mem         *vec.Arena
 	placeholder placeholder
 	keys        schemaid.Keys
@@ -216,6 +220,7 @@ func NewDecoder(o Options, columns []Column, newReader NewReader, mem *vec.Arena
 	d.renamed, d.dropped = o.Renamed, o.Dropped
 	d.oneServer = o.OneServer
 	d.shards = o.Shards
+	d.snapshots = o.Snapshots
 	d.sharedKeys = o.SharedKeys
 	d.omitsNulls = o.OmitsNulls
 	newReader = withRenamed(newReader, o.Renamed)
@@ -302,6 +307,7 @@ func (d *Decoder) locate(r *batch.Record, e *Event) {
 	e.Number = source.number()
 	e.OneServer = d.oneServer
 	e.Shards = d.shards
+	e.Snapshots = d.snapshots
 	e.SharedKeys = d.sharedKeys
 	if d.oneServer {
 		e.Position.Log = 0

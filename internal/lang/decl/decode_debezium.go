@@ -74,6 +74,11 @@ func debeziumField() *setting.Field {
 				Doc: "Whether a key stands for the same row on all servers and in all database tables.",
 			},
 			{
+				Name: "snapshots", Kind: setting.Enum, Enum: []string{"whole", "partial"}, Default: "none",
+				Doc: "Whether a table deletes (`whole`) or keeps (`partial`) the rows that a [new snapshot](formats.md#a-new-snapshot) " +
+					"lacks. By default the run stops.",
+			},
+			{
 				Name: "transactions", Kind: setting.Name, Default: "none", Example: "transactions: commits",
 				Doc: "The source that reads the connector's transaction topic. Batches then end at commits.",
 			},
@@ -90,6 +95,8 @@ func debeziumField() *setting.Field {
 		},
 	}
 }
+
+var snapshotKinds = map[string]debezium.Snapshots{"whole": debezium.WholeSnapshots, "partial": debezium.PartialSnapshots}
 
 // readDebezium reads the settings of a source with decode: debezium.
 func (b *reader) readDebezium(s *Source, dir string) {
@@ -109,6 +116,7 @@ func (b *reader) readDebezium(s *Source, dir string) {
 	if omits := n.Get("omits_nulls"); omits != nil {
 		d.Changes.OmitsNulls = omits.Bool
 	}
+	d.Changes.Snapshots = snapshotKinds[n.Get("snapshots").Str()]
 	if scales := n.Get("scales"); scales != nil {
 		d.Changes.Scales = map[string]int{}
 		for _, name := range scales.Keys {

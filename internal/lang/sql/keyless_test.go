@@ -18,7 +18,7 @@ import (
 )
 
 const keylessFile = `
-CREATE TABLE tags (post int, tag text) WITH (connector = 'file', paths = 't', format = 'debezium');
+CREATE TABLE tags (post int, tag text) WITH (connector = 'file', paths = 't', format = 'debezium', snapshots = 'whole');
 CREATE MATERIALIZED VIEW uses AS SELECT coalesce(tag, 'null') AS tag, count(*) AS n FROM tags GROUP BY 1;`
 
 func pipelineOf(t *testing.T, text string) *engine.Pipeline {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/connect/debezium"
+	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
 )
 
@@ -21,6 +22,24 @@ func readOn(name string, id int, mark string, lsn, time int) string {
 	return eventAt("r", id, "read", fmt.Sprintf(
 		`"name":%q,"db":"shop","table":"documents","snapshot":%q,"sequence":"[null,\"%d\"]","lsn":%[3]d,"ts_ms":%d`,
 		name, mark, lsn, time))
+}
+
+// frontEndsWith returns the frontEnds with a format in Go, and with the same settings in YAML.
+func frontEndsWith(t *testing.T, format debezium.Format[document], settings string) map[string]frontEnd {
+	all := frontEnds(t)
+	inYAML := strings.Replace(documentsYAML, "debezium", "{debezium: {"+settings+"}}", 1)
+	return map[string]frontEnd{
+		"go":   {func() *engine.Pipeline { return documentsIn(format) }, all["go"].read},
+		"yaml": {parsed(t, inYAML), all["yaml"].read},
+	}
+}
+
+// expectStop checks that the error of a run contains a text.
+func (f frontEnd) expectStop(t *testing.T, name, want string, records ...string) {
+	t.Helper()
+	if got := f.bodies(t, oneByOne("events", records...)...); !strings.Contains(got, want) {
+		t.Errorf("%s: the result is %s, want an error with %q", name, got, want)
+	}
 }
 
 func TestServersHaveTheirOwnLogs(t *testing.T) {
@@ -63,7 +82,7 @@ func TestServersHaveTheirOwnLogs(t *testing.T) {
 			"west first":    {{"events/1": tc.west}, {"events/0": tc.east}},
 			"one partition": oneByOne("events", alternating...),
 		} {
-			for front, f := range frontEnds(t) {
+			for front, f := range frontEndsWith(t, debezium.JSON[document]().SharedKeys(), "shared_keys: true") {
 				if got := f.bodies(t, in...); got != tc.want {
 					t.Errorf("%s in %s, %s: %s, want %s", name, front, order, got, tc.want)
 				}
@@ -83,36 +102,50 @@ func TestWarningsOfServersAndSnapshots(t *testing.T) {
 		events []string
 		want   string
 	}{
-		"a first snapshot":                     {append(first[:2:2], insert), ""},
-		"that is delivered twice":              {slices.Concat(first, first), ""},
-		"and one of another server":            {append(first[:2:2], readOn("west", 7, "last", 90, 9)), ""},
-		"a first incremental snapshot":         {[]string{insert, incremental(3, 30), incremental(4, 40)}, ""},
-		"a second snapshot":                    {append(first[:2:2], readOn("east", 1, "last", 90, 9)), again},
-		"with none of the stored keys":         {append(first[:2:2], readOn("east", 7, "last", 90, 9)), again},
-		"with the same position":               {append(first[:2:2], readOn("east", 1, "last", 10, 9)), again},
-		"that is incremental":                  {append(first[:2:2], incremental(1, 30)), again},
-		"a snapshot after nothing but changes": {[]string{insert, readOn("east", 7, "last", 90, 9)}, again},
-		"one key on two servers":               {[]string{insert, eventAt("c", 3, "w", onServer("west", 5, 4))}, "overwrite each other"},
-		"one key in two databases with one name and topic": {
-			[]string{insert, eventAt("c", 3, "w", strings.Replace(onServer("east", 5, 4), "shop", "shop2", 1))}, "overwrite each other",
-		},
-		"a row that moves to another server": {
-			[]string{insert, eventAt("d", 3, "read", onServer("east", 30, 4)), eventAt("c", 3, "w", onServer("west", 5, 5))},
-			"overwrite each other",
-		},
+		"a first snapshot":                         {append(first[:2:2], insert), ""},
+		"that is delivered twice":                  {slices.Concat(first, first), ""},
+		"and one of another server":                {append(first[:2:2], readOn("west", 7, "last", 90, 9)), ""},
+		"a first incremental snapshot":             {[]string{insert, incremental(3, 30), incremental(4, 40)}, ""},
+		"a second snapshot with the same position": {append(first[:2:2], readOn("east", 1, "last", 10, 9)), ""},
+		"that is incremental":                      {append(first[:2:2], incremental(1, 30)), again},
 	} {
 		for front, f := range frontEnds(t) {
 			expectWarning(t, name+" in "+front, f.build(), tc.want, tc.events...)
 		}
 	}
+	const lacks, shared = "lacks the key", "overwrite each other"
+	for name, tc := range map[string]struct {
+		events []string
+		want   string
+	}{
+		"a second snapshot":                    {append(first[:2:2], readOn("east", 1, "last", 90, 9)), lacks},
+		"with none of the stored keys":         {append(first[:2:2], readOn("east", 7, "last", 90, 9)), lacks},
+		"a snapshot after nothing but changes": {[]string{insert, readOn("east", 7, "last", 90, 9)}, lacks},
+		"one key on two servers":               {[]string{insert, eventAt("c", 3, "w", onServer("west", 5, 4))}, shared},
+		"one key in two databases with one name and topic": {
+			[]string{insert, eventAt("c", 3, "w", strings.Replace(onServer("east", 5, 4), "shop", "shop2", 1))}, shared,
+		},
+		"a row that moves to another server": {
+			[]string{insert, eventAt("d", 3, "read", onServer("east", 30, 4)), eventAt("c", 3, "w", onServer("west", 5, 5))},
+			shared,
+		},
+	} {
+		for front, f := range frontEnds(t) {
+			f.expectStop(t, name+" in "+front, tc.want, tc.events...)
+		}
+	}
+	format := debezium.JSON[document]()
+	for want, fronts := range map[string]map[string]frontEnd{
+		"map[1:read 2:read 7:read]": frontEndsWith(t, format.PartialSnapshots(), "snapshots: partial"),
+		"map[7:read]":               frontEndsWith(t, format.WholeSnapshots(), "snapshots: whole"),
+	} {
+		for front, f := range fronts {
+			if got := f.bodies(t, enginetest.Input{"events": append(first[:2:2], readOn("east", 7, "last", 90, 9))}); got != want {
+				t.Errorf("%s: after a second snapshot the table is %s, want %s", front, got, want)
+			}
+		}
+	}
 	for front, f := range frontEnds(t) {
-		in := enginetest.Input{"events": append(first[:2:2], readOn("east", 7, "last", 90, 9))}
-		if got := f.bodies(t, in); got != "map[1:read 2:read 7:read]" {
-			t.Errorf("%s: after a second snapshot the table is %s", front, got)
-		}
-		if got := warningsOf(t, f.build(), in); !strings.Contains(got, again) {
-			t.Errorf("%s: the warnings of two snapshots in one batch are %q", front, got)
-		}
 		if got := warningsOf(t, f.build(), enginetest.Input{"events/0": {insert}, "events/1": first}); got != "" {
 			t.Errorf("%s: the warnings of a change that overtakes the first snapshot are %q", front, got)
 		}
@@ -126,7 +159,7 @@ func TestServersGainAColumnAtDifferentTimes(t *testing.T) {
 	}
 	build := parsed(t, documentsYAML)
 	expectWarning(t, "another server", build(), "", with, without("west"))
-	expectWarning(t, "the same server", build(), "lacks this column", with, without("east"))
+	frontEnds(t)["yaml"].expectStop(t, "the same server", "lacks the column body", with, without("east"))
 }
 
 func TestTruncateAfterANewTopicPrefix(t *testing.T) {

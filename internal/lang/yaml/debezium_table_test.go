@@ -153,9 +153,11 @@ streams:
   owners: {from: documents, steps: [{group_by: [owner]}, {aggregate: {n: count()}}]}
 `
 
-func documentsGo() *engine.Pipeline {
+func documentsGo() *engine.Pipeline { return documentsIn(debezium.JSON[document]()) }
+
+func documentsIn(format debezium.Format[document]) *engine.Pipeline {
 	p := engine.New("p")
-	events := engine.From(p, "events", file.Paths("events.jsonl"), debezium.JSON[document]())
+	events := engine.From(p, "events", file.Paths("events.jsonl"), format)
 	documents := engine.Capture(events, "documents", func(d document) int64 { return d.ID }, "id")
 	byOwner := engine.GroupRows(engine.FromTable(documents), func(d document) string { return d.Owner }, "owner")
 	engine.AggregateRows(byOwner, "owners", engine.Count[document]("n"))

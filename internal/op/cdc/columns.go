@@ -65,6 +65,8 @@ func (s *ColumnSender) SendBlock(tc *plan.TaskContext, d *Decoded, b Block) erro
 			Origin: plan.Origin{Partition: tc.Partition, Offset: b.Records[i].Offset},
 			Hidden: takeFirst(&b.Removed, i), Unverified: from.Unverified, Incremental: from.Incremental,
 			OneServer: from.OneServer, Shards: from.Shards || s.Topic != nil, SharedKeys: from.SharedKeys,
+			Snapshots: from.Snapshots, EndsSnapshot: from.Mark == debezium.LastRow,
+			Unmarked: from.Op == debezium.OpSnapshot && from.Mark == debezium.Unmarked,
 		}
 		if s.Topic != nil {
 			e.Position = e.Position.InTopic(tc.Partition.Topic)

@@ -7,6 +7,7 @@
 //   - An event that precedes the last one applied to its key is a duplicate.
 //   - A truncate deletes the rows of its table that it does not precede, and makes that table's events before it
 //     obsolete. One that names no table applies to all.
+//   - A new snapshot deletes the older rows that it lacks, keeps them, or stops the run: see debezium.Snapshots.
 //   - Each database server has its own log. Its positions and truncates do not concern the rows of another.
 //   - The delete of a key change passes the old row to the insert with the same position, which may lack unchanged
 //     values. If that insert comes first, it waits, and the later events of its key wait after it.
@@ -19,7 +20,8 @@
 // keys. They have no work unless the batch calls for it.
 //
 //   - The log has a single key, and gets the positions of events without their rows. It follows each partition's
-//     progress, tells a key which of its events are repeated, and broadcasts truncates and the start of a new log.
+//     progress, tells a key which of its events are repeated, and broadcasts truncates, the ends of snapshots and
+//     the start of a new log.
 //   - The fetch collects the keys that take part in key changes, each with its row and all its events in the batch.
 //   - The mover has a single key. It applies the events of those keys in order, because a row can pass through any
 //     number of keys in one batch, and sends each key's outcome to the table.

@@ -35,8 +35,13 @@ type Event struct {
 	Unverified bool
 	// Flattened says that a tombstone need not follow a delete. Only such a tombstone may lack Key.
 	Flattened bool
-	// Incremental marks a row of an incremental snapshot. Only warnings depend on it.
+	// Incremental marks a row of an incremental snapshot. Such a snapshot has no end.
 	Incremental bool
+	// EndsSnapshot marks the last row that a snapshot has read from its table.
+	EndsSnapshot bool
+	// Unmarked is set for a row of a snapshot that does not say whether it is the first, the last or another.
+	Unmarked  bool
+	Snapshots debezium.Snapshots // see debezium.Options
 	// OneServer and Shards are those of debezium.Options. A topic in the key implies Shards.
 	OneServer, Shards bool
 	SharedKeys        bool // see debezium.Options
@@ -57,6 +62,8 @@ type Event struct {
 // moves reports whether the event is half of a key change that can pass a row to the other half.
 func (e *Event) moves() bool { return e.KeyChange && e.Position.LSN != 0 }
 
+func (e *Event) change() debezium.Change { return debezium.Change{Op: e.Op, At: e.Position} }
+
 // removal returns the step of a delete or a tombstone.
 func (e *Event) removal() step {
 	if e.Position.Time == 0 {
@@ -74,7 +81,7 @@ func Nanos(millis int64) int64 {
 func (e *Event) DeleteOf(oldKey []byte) *Event {
 	return &Event{
 		Op: debezium.OpDelete, Position: e.Position, Table: e.Table, KeyChange: true, Key: oldKey, Origin: e.Origin,
-		Before: e.Before, Time: e.Time, SharedKeys: e.SharedKeys,
+		Before: e.Before, Time: e.Time, SharedKeys: e.SharedKeys, Snapshots: e.Snapshots,
 	}
 }
 
@@ -118,7 +125,9 @@ func readWaiting(b []byte) (events []Event, _ error) {
 func readEvent(b []byte) (Event, error) {
 	r := enc.NewReader(b)
 	e := Event{Op: debezium.Op(r.Byte()), KeyChange: r.Bool(), Position: debezium.ReadPosition(r), Table: r.String()}
-	e.SharedKeys = true // the event has been checked before it began to wait
+	// The settings are not stored. These values cause no stop, which no edit of the pipeline could end.
+	e.SharedKeys = true
+	e.Snapshots = debezium.PartialSnapshots
 	e.Key, e.Row = r.Bytes(), r.Bytes()
 	for range r.Count(1) {
 		e.Unchanged = append(e.Unchanged, int(r.Uvarint()))

@@ -40,11 +40,12 @@ const maxDigests = 2048
 
 // verdict says what to do with an event. The zero value applies it.
 type verdict struct {
-	repeated bool // it is ignored
-	replaces bool // it begins a snapshot, before which the table is emptied
-	newLog   bool // see debezium.NewLog
-	doubt    *problem
-	refusal  *problem
+	repeated    bool // it is ignored
+	replaces    bool // it begins a snapshot, before which the table is emptied
+	mayLoseRows bool // that snapshot is a new one, which may have a filter
+	newLog      bool // see debezium.NewLog
+	doubt       *problem
+	refusal     *problem
 }
 
 // take decides about an event, and advances the lane.
@@ -92,7 +93,8 @@ func (l *keylessLane) takeRead(p debezium.Position, mark debezium.Mark) (v verdi
 			return verdict{refusal: partOfSnapshot}
 		}
 		if l.hasSnapshot || l.highest.taken > 0 {
-			v = verdict{replaces: true, doubt: newSnapshot}
+			isRestart := l.reading || l.hasSnapshot && p.SameSnapshot(l.snapshot)
+			v = verdict{replaces: true, mayLoseRows: !isRestart}
 		}
 		*l = keylessLane{snapshot: p, hasSnapshot: true}
 	}

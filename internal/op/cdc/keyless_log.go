@@ -61,6 +61,9 @@ func (o *keylessLog) receive(e *Event) error {
 		return err
 	}
 	v := l.take(e, &d)
+	if v.mayLoseRows && e.Snapshots != debezium.WholeSnapshots {
+		return keylessSnapshotError(o.name, e)
+	}
 	if v.doubt != nil {
 		o.warn(e, v.doubt)
 	}

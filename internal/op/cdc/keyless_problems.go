@@ -53,10 +53,6 @@ var (
 			"ignored, which is wrong if it is a further equal row of one COPY",
 		snapshotRemedy,
 	}
-	newSnapshot = &problem{
-		"new snapshot", "begins a new snapshot, which replaces all rows of its table",
-		"if that snapshot has a filter, take one without",
-	}
 	nearSnapshot = &problem{
 		"change during a snapshot", "follows a snapshot with a later log position; it is ignored if its time shows that " +
 			"the snapshot has seen it",

@@ -30,6 +30,7 @@ type logReader struct {
 
 	requested map[string]bool // the keys that are fetched
 	followed  map[int64]bool  // the LSNs whose waiters are among them
+	ended     []notice        // the snapshots that have ended in the batch
 	out       []byte
 }
 
@@ -53,10 +54,11 @@ type logValue struct {
 	logStarts logStarts
 	lanes     map[laneID]*lane
 	snapshots tablePositions // the positions of the latest snapshots
+	reading   tablePositions // those of the new snapshots that have not ended
 }
 
 // append appends the stored form. What semantics version 6 has added comes last, and only if there is any: the log of
-// each lane, and the snapshots.
+// each lane, and the snapshots. Version 10 has added the snapshots that are being read.
 func (v *logValue) append(b []byte) []byte {
 	ids := slices.SortedFunc(maps.Keys(v.lanes), func(a, b laneID) int {
 		return cmp.Or(a.from.Compare(b.from), cmp.Compare(a.table, b.table), cmp.Compare(a.log, b.log))
@@ -72,7 +74,7 @@ func (v *logValue) append(b []byte) []byte {
 	for _, id := range ids {
 		b = enc.AppendVarint(b, id.log)
 	}
-	return v.snapshots.append(b)
+	return v.reading.append(v.snapshots.append(b))
 }
 
 func (v *logValue) read(b []byte) error {
@@ -94,6 +96,10 @@ func (v *logValue) read(b []byte) error {
 		}
 		v.snapshots = readTablePositions(r)
 	}
+	v.reading = v.snapshots // a value without this part has not seen any of them end
+	if len(r.Rest()) > 0 {
+		v.reading = readTablePositions(r)
+	}
 	for i, id := range ids {
 		v.lanes[id] = lanes[i]
 	}
@@ -111,6 +117,7 @@ func (o *logReader) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ [
 	o.followed = map[int64]bool{}
 	o.topics = map[laneID]string{}
 	o.noted = laneID{}
+	o.ended = nil
 	var e Event
 	var truncates []Event
 	for _, d := range deltas {
@@ -129,6 +136,11 @@ func (o *logReader) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ [
 	}
 	for i := range truncates { // later events of the batch can show that the servers differ
 		if err := o.checkServer(&truncates[i]); err != nil {
+			return nil, false, err
+		}
+	}
+	for i := range o.ended {
+		if err := o.broadcast(&o.ended[i]); err != nil {
 			return nil, false, err
 		}
 	}

@@ -28,7 +28,8 @@ const columnsState = "_columns"
 
 // ChangeSource describes a source of change events for WatchColumns.
 type ChangeSource struct {
-	Renamed map[string][]string // as in debezium.Options
+	Renamed   map[string][]string // as in debezium.Options
+	Snapshots debezium.Snapshots
 	// Remedy says, in the language of the pipeline, how to declare that a column has been renamed or dropped.
 	Remedy func(column string) string
 }
@@ -55,6 +56,9 @@ func WatchColumns(p *plan.Plan, sources map[string]ChangeSource) {
 		// The new names are in the plan's text but not in its definition, so declaring them needs no migration.
 		if len(source.Renamed) > 0 {
 			p.Text += fmt.Sprintf("\nsource %s renamed %q\n", s.ID, source.Renamed) // sorted by key
+		}
+		if source.Snapshots == debezium.WholeSnapshots { // likewise
+			p.Text += fmt.Sprintf("\nsource %s whole snapshots\n", s.ID)
 		}
 		newTask := s.NewTask
 		s.NewTask = func() plan.Task {

@@ -50,8 +50,12 @@ func (o *rules) take(x *entry, e *Event) error {
 	case o.obsolete(x, e) || x.restoresDeleted(e):
 		o.warnOfLateSnapshot(e)
 		return o.ignore(x, e)
+	case e.Snapshots == debezium.WholeSnapshots && o.followsNewerSnapshot(e):
+		return o.ignore(x, e)
 	case e.Op == debezium.OpDelete:
 		return o.delete(x, e)
+	case e.Snapshots == debezium.UnknownSnapshots && !x.live && o.followsNewerSnapshot(e):
+		return lateRowError(o.table, e)
 	}
 	if e.Position.Snapshot && len(o.truncated) > 0 {
 		o.warnOfRowAfterTruncate(x, e)
@@ -66,8 +70,7 @@ func (o *rules) obsolete(x *entry, e *Event) bool {
 	if e.arrival != debezium.Reread && o.isTruncated(e.Table, e.Position) {
 		return true
 	}
-	change := debezium.Change{Op: e.Op, At: e.Position}
-	return !x.isEmpty() && debezium.Superseded(change, x.last(), e.arrival, o.logStarts.of(e.Position.Log))
+	return !x.isEmpty() && debezium.Superseded(e.change(), x.last(), e.arrival, o.logStarts.of(e.Position.Log))
 }
 
 // warnOfLateSnapshot warns if an obsolete event is a row that a snapshot may have read after a truncate.

@@ -76,6 +76,12 @@ func (t tablePositions) with(table string, p debezium.Position) tablePositions {
 	return next
 }
 
+func (t tablePositions) without(table string, log int64) tablePositions {
+	next := maps.Clone(t)
+	next[table] = slices.DeleteFunc(slices.Clone(t[table]), func(p debezium.Position) bool { return p.Log == log })
+	return next
+}
+
 func (t tablePositions) append(b []byte) []byte {
 	var entries []byte
 	var count uint64

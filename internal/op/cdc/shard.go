@@ -34,18 +34,18 @@ func (o *shard) EndShard(c *plan.KeyContext) int64 {
 	return plan.NoWake
 }
 
-// notify takes the batch's notices. A truncate concerns every row of the shard.
+// notify takes the batch's notices. A truncate and the end of a snapshot concern every row of the shard.
 func (o *shard) notify(deltas [][]byte) error {
-	truncates := false
+	needsSweep := false
 	for _, d := range deltas {
-		truncate, err := o.add(d)
+		sweeps, err := o.add(d)
 		if err != nil {
 			return err
 		}
-		truncates = truncates || truncate
+		needsSweep = needsSweep || sweeps
 	}
 	o.dirty = true
-	if truncates {
+	if needsSweep {
 		return o.context.Output.(plan.SweepOutput).Sweep()
 	}
 	return nil

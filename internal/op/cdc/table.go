@@ -40,6 +40,9 @@ func (o *table) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []b
 		o.lapse(x)
 		err = o.apply(x, key, deltas)
 	}
+	if err == nil && len(o.notices) > 0 {
+		err = o.removeIfLacking(x, key)
+	}
 	x.expire(c.Now)
 	if err == nil && len(x.steps) > 0 {
 		err = o.publish(key, stored, x)

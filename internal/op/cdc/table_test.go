@@ -265,6 +265,7 @@ func randomEvents(r *rand.Rand, base int64) (events []Event) {
 			e.Position = e.Position.Basic()
 		}
 		e.SharedKeys = true
+		e.Snapshots = debezium.PartialSnapshots // the end of another snapshot waits for the end of its batch
 		e.KeyChange = r.IntN(3) == 0
 		if e.Op.Sets() {
 			e.Row = rowOf("a", fmt.Sprint(r.IntN(4)))

@@ -78,9 +78,9 @@ func (s *Sender) Send(tc *plan.TaskContext, e *Event) error {
 			return err
 		}
 	}
-	beginsSnapshot := s.snapshot.begins(e)
+	boundsSnapshot := s.snapshot.begins(e) || e.EndsSnapshot
 	beginsLane := s.beginsLane(tc, e)
-	if e.Op != debezium.OpTruncate && !e.Flattened && !e.moves() && e.Position.IsBasic() && !beginsSnapshot && !beginsLane {
+	if e.Op != debezium.OpTruncate && !e.Flattened && !e.moves() && e.Position.IsBasic() && !boundsSnapshot && !beginsLane {
 		return nil
 	}
 	s.buf = e.appendDelta(s.buf[:0], tc.Batch, e.Key, false)
@@ -125,7 +125,8 @@ func (s *Sender) taskOf(tc *plan.TaskContext) uint64 {
 // appendDelta appends the event's delta. For the table, body is the row and images is set. For the log, it is the key.
 func (e *Event) appendDelta(b []byte, of *batch.Batch, body []byte, images bool) []byte {
 	implied := e.turn.task < uint64(len(of.Ranges)) && of.Ranges[e.turn.task].Partition == e.Origin.Partition
-	hasOptions := e.Time != 0 || e.Hidden || e.Unverified || e.Incremental || e.OneServer || e.Shards || e.SharedKeys
+	hasOptions := e.Time != 0 || e.Hidden || e.Unverified || e.Incremental || e.OneServer || e.Shards || e.SharedKeys ||
+		e.EndsSnapshot || e.Unmarked || e.Snapshots != debezium.UnknownSnapshots
 	flags := flag(wireKeyChange, e.KeyChange) | flag(wireDetailed, e.detailed) | flag(wireUnlogged, e.Unlogged) |
 		flag(wireFlattened, e.Flattened) | flag(wirePartition, !implied) | flag(wireOptions, hasOptions) |
 		flag(wireUnchanged, images && len(e.Unchanged) > 0) | flag(wireBefore, images && e.Before != nil)
@@ -146,6 +147,9 @@ func (e *Event) appendDelta(b []byte, of *batch.Batch, body []byte, images bool)
 		b = enc.AppendBool(b, e.OneServer)
 		b = enc.AppendBool(b, e.Shards)
 		b = enc.AppendBool(b, e.SharedKeys)
+		b = enc.AppendBool(b, e.EndsSnapshot)
+		b = enc.AppendBool(b, e.Unmarked)
+		b = append(b, byte(e.Snapshots))
 	}
 	if !implied {
 		b = appendPartition(b, e.Origin.Partition)
@@ -183,6 +187,9 @@ func (e *Event) readDelta(r *enc.Reader, of *batch.Batch, key []byte) {
 	e.OneServer = false
 	e.Shards = false
 	e.SharedKeys = false
+	e.EndsSnapshot = false
+	e.Unmarked = false
+	e.Snapshots = debezium.UnknownSnapshots
 	if flags&wireOptions != 0 {
 		e.Time = r.Varint()
 		e.Hidden = r.Bool()
@@ -191,6 +198,9 @@ func (e *Event) readDelta(r *enc.Reader, of *batch.Batch, key []byte) {
 		e.OneServer = r.Bool()
 		e.Shards = r.Bool()
 		e.SharedKeys = r.Bool()
+		e.EndsSnapshot = r.Bool()
+		e.Unmarked = r.Bool()
+		e.Snapshots = debezium.Snapshots(r.Byte())
 	}
 	switch {
 	case flags&wirePartition != 0:

@@ -49,7 +49,7 @@ func (s keylessStep) lines() (text string) {
 }
 
 func keylessPipeline(connector string) string {
-	return "CREATE TABLE tags (post int, tag text) WITH (format = 'debezium', " + connector + ");"
+	return "CREATE TABLE tags (post int, tag text) WITH (format = 'debezium', snapshots = 'whole', " + connector + ");"
 }
 
 // expectKeyless runs the pipeline after a step. It must print the given text, or nothing if that is empty.
@@ -76,7 +76,7 @@ func TestKeylessTableInKafka(t *testing.T) {
 	client, connector := b.client(), fmt.Sprintf("connector = 'kafka', brokers = '%s', topics = 'rows'", b.addr)
 	messages := map[string]string{
 		"copy": "equal events", "replay": "equal events", "replay within a copy": "repeated events",
-		"new snapshot": "new snapshot", "blocking snapshot": "new snapshot", "incremental snapshot": "use a blocking snapshot",
+		"incremental snapshot": "use a blocking snapshot",
 	}
 	for _, s := range keylessSteps(t) {
 		check(t, client.ProduceSync(t.Context(), s.records...).FirstErr())
@@ -104,7 +104,7 @@ func TestKeylessTableInFiles(t *testing.T) {
 	p.write("within.jsonl", steps[within].lines())
 	expectKeyless(p, connector, steps[within], 0, "equal events")
 	p.write("snapshot.jsonl", steps[within+1].lines())
-	expectKeyless(p, connector, steps[within+1], 0, "new snapshot")
+	expectKeyless(p, connector, steps[within+1], 0, "")
 	expectCounts(p, steps[within+1])
 
 	p.write("late.jsonl", steps[2].lines())
