@@ -421,7 +421,7 @@ func TestOverflowNamesStateAndKey(t *testing.T) {
 func TestWindows(t *testing.T) {
 	build := func() *engine.Pipeline {
 		p := engine.New("test")
-		timed := clicks(p).EventTime(func(c click) time.Time { return c.At }, 10*time.Second)
+		timed := clicks(p).EventTime(func(c click) time.Time { return c.At }, 10*time.Second, engine.FutureBound(time.Hour))
 		g := engine.GroupByWindow(timed, window.Tumbling(time.Minute), userOf, "user")
 		engine.Aggregate(g, "per_minute", agg.Count[click]("n"))
 		return p

@@ -77,8 +77,10 @@ type Rejections = notice.Rejections
 //	State     string
 //	Kind      string           window, session, timer, or unmatched row (of a join)
 //	Count     int64
+//	Future    int64            how many of them wait because of rows from the future, which a drain does not release
 //	Until     time.Time        the time at which the last one closes
-//	ByBatch   bool             that is batch time, and the next three fields are zero
+//	DrainsTo  time.Time        the watermark that a drain needs for them; zero if it would release none
+//	ByBatch   bool             Until is batch time, so DrainsTo and the next three fields are zero
 //	Watermark time.Time        zero if there is none yet
 //	HeldBy    batch.Partition  whose event time decides the watermark
 //	Lateness  time.Duration    of that partition's source

@@ -27,8 +27,9 @@ func IdleAfter(d time.Duration) TimeOption { return func(e *timeSettings) { e.Id
 // Do not use it if a producer can pause and then send old records, because those would be late.
 func AdvanceWhenIdle() TimeOption { return func(e *timeSettings) { e.Advances = true } }
 
-// FutureBound sets how far an event time may be ahead of the batch timestamp. Values further ahead are rejected and go
-// to the state _rejected. The default is an hour.
+// FutureBound rejects the values whose event time is more than d ahead of the batch timestamp. They go to the state
+// _rejected, and all others raise the watermark. Without this option, no value is rejected for being ahead, but one that
+// is more than an hour ahead does not raise the watermark. Use it if event times are meant to be that far ahead.
 func FutureBound(d time.Duration) TimeOption { return func(e *timeSettings) { e.Future = d } }
 
 // UnsetLateness is the lateness for [Stream.EventTime] if no value may be lost. A late value is then a bad record, and
@@ -105,7 +106,7 @@ func declareEventTime(s *flow, lateness time.Duration, opts []TimeOption) bool {
 // stamper assigns event times in one task of a source.
 type stamper struct {
 	source *sourceDef
-	limit  int64 // the latest time that the batch accepts
+	limit  int64 // the latest time that raises the watermark in this batch
 }
 
 func newStamper(b *builder, source *sourceDef) *stamper {
@@ -126,11 +127,14 @@ func (s *stamper) stamp(rc *rec, t time.Time, op codec.ChangeOp) bool {
 		return false
 	}
 	ns := t.UnixNano()
-	if ns > s.limit {
+	if ns > s.limit && rc.tc.RejectsFuture() {
 		rc.reject(plan.RejectFuture, plan.EventTimeStep, rc.tc.FutureCause(ns))
 		return false
 	}
 	rc.time = ns
+	if ns > s.limit {
+		return true
+	}
 	if op != codec.OpSnapshot || !s.source.agesRows { // the rows of a snapshot are not ordered by time
 		rc.tc.EventTime = max(rc.tc.EventTime, ns)
 	}

@@ -376,7 +376,7 @@ func TestSessionsOverWindows(t *testing.T) {
 	}
 }
 
-// One time far in the future closes nothing, and is listed with its place.
+// One time far in the future closes nothing. It counts, unless a bound rejects it.
 func TestATimeFarInTheFuture(t *testing.T) {
 	run := func(opts ...engine.TimeOption) *enginetest.Result {
 		p := engine.New("test", engine.OnBadRecord(engine.Skip))
@@ -394,16 +394,17 @@ func TestATimeFarInTheFuture(t *testing.T) {
 		return enginetest.Run(t, p, enginetest.Input{"clicks": before}, enginetest.Input{"clicks": after})
 	}
 	type key = engine.Windowed[string]
-	for bounded, want := range map[bool]struct {
+	for bound, want := range map[time.Duration]struct {
 		counted int64
 		kinds   string
 	}{
-		true:  {60, "future 50"},
-		false: {51, "late 51, late 52, late 53, late 54, late 55, late 56, late 57, late 58, late 59, late 60"},
+		0:                          {61, ""},
+		time.Hour:                  {60, "future 50"},
+		100 * 365 * 24 * time.Hour: {51, "late 51, late 52, late 53, late 54, late 55, late 56, late 57, late 58, late 59, late 60"},
 	} { // order: each by itself
 		var opts []engine.TimeOption
-		if !bounded {
-			opts = append(opts, engine.FutureBound(100*365*24*time.Hour))
+		if bound > 0 {
+			opts = append(opts, engine.FutureBound(bound))
 		}
 		r := run(opts...)
 		var n int64
@@ -418,7 +419,7 @@ func TestATimeFarInTheFuture(t *testing.T) {
 			kinds = append(kinds, fmt.Sprintf("%s %d", j.Kind, j.Offset))
 		}
 		if got := strings.Join(kinds, ", "); n != want.counted || got != want.kinds {
-			t.Errorf("bounded %t: %d counted, turned away: %s; want %d and %s", bounded, n, got, want.counted, want.kinds)
+			t.Errorf("bound %s: %d counted, rejected: %s; want %d and %s", bound, n, got, want.counted, want.kinds)
 		}
 	}
 }

@@ -222,8 +222,8 @@ type (
 	// Fields: Name, Status, Cause.
 	ViewStatus = server.ViewStatus
 	// Wait describes the windows, sessions, rows or timers that one step holds back.
-	// Fields: Views, Sinks, Step, Item, Count, Partial, WaitsFor, Source, HeldBy, Watermark, Due, Exact, Error,
-	// Message.
+	// Fields: Views, Sinks, Step, Item, Count, Future, Partial, WaitsFor, Source, HeldBy, Watermark, Due, Exact,
+	// Error, Message.
 	Wait = server.Wait
 	// Waits lists the results that wait after a batch, in the order in which their steps run.
 	// Fields: Txid, Waits.

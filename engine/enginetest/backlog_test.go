@@ -45,9 +45,9 @@ func expectFailure(t *testing.T, want string, assertion func(testing.TB)) {
 
 func pageOf(v view) string { return v.Page }
 
-func viewsOf(p *engine.Pipeline, source string) engine.Stream[view] {
+func viewsOf(p *engine.Pipeline, source string, opts ...engine.TimeOption) engine.Stream[view] {
 	in := engine.From(p, source, file.Paths("/nowhere/*"), codec.JSON[view]())
-	return in.EventTime(func(v view) time.Time { return v.At }, 0)
+	return in.EventTime(func(v view) time.Time { return v.At }, 0, opts...)
 }
 
 // byPage is a sink whose records have keys.

@@ -7,9 +7,9 @@
 // The pipeline runs on the real engine, with an in-memory store. Batch T is the T-th input. Batch timestamps start at
 // [Clock] and advance by a second per batch. [Input.At] and [AdvanceTo] let more time pass.
 //
-// A record whose event time is more than an hour after its batch's timestamp is rejected as future (see
-// [engine.FutureBound]). So for records with today's date, set the clock with [Input.At]. A test fails if that rejects
-// all records of a source. Other rejections are only logged.
+// A record whose event time is more than an hour after its batch's timestamp does not raise the watermark (see
+// [engine.FutureBound]). So for records with today's date, set the clock with [Input.At]. A test fails if all records of
+// a source are that far ahead, and are rejected or left waiting. Other rejections are only logged.
 //
 // A result shows the states after the last batch, and [Result.At] shows them after any earlier one.
 package enginetest

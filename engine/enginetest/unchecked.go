@@ -7,7 +7,7 @@ import (
 	"github.com/tridentd/tridentd/internal/operate/scripted"
 )
 
-// setClock is the remedy for records that are rejected as future.
+// setClock is the remedy for records that are in the future.
 const setClock = "set the clock with Input.At on the first batch, as in enginetest.Input{...}.At(time.Now())"
 
 // checkInput logs what the batches reject, and fails the test if they leave nothing to compare. It runs them once more.

@@ -41,7 +41,8 @@ func observe(t *testing.T, test func(testing.TB)) *observedTB {
 
 func viewsAndClicks() *engine.Pipeline {
 	p := engine.New("pages", engine.OnBadRecord(engine.Skip))
-	all := engine.Merge(viewsOf(p, "views"), viewsOf(p, "clicks"))
+	bound := engine.FutureBound(time.Hour)
+	all := engine.Merge(viewsOf(p, "views", bound), viewsOf(p, "clicks", bound))
 	engine.Aggregate(engine.GroupBy(all, pageOf, "page"), "counts", agg.Count[view]("n"))
 	return p
 }
@@ -107,6 +108,15 @@ func expectText(t *testing.T, what, got, want string) {
 	if !strings.Contains(got, want) || want == "" && got != "" {
 		t.Errorf("the %s is %q, want %q", what, got, want)
 	}
+}
+
+func TestWindowsThatTheClockKeepsOpen(t *testing.T) {
+	today := enginetest.Clock.AddDate(1, 0, 0)
+	in := enginetest.Input{"views": {viewAt("a", today)}}
+	got := observe(t, func(tb testing.TB) { enginetest.Run(tb, views(), in) })
+	expectText(t, "failure", got.failure, "the test checks nothing for views: results wait for a watermark")
+	got = observe(t, func(tb testing.TB) { enginetest.Run(tb, views(), in.At(today)) })
+	expectText(t, "failure", got.failure, "")
 }
 
 func TestExpectedFutureRows(t *testing.T) {

@@ -2,13 +2,12 @@ package plan
 
 import (
 	"fmt"
-	"math"
 	"time"
 
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// This file holds the rules for late and future rows. The causes that it returns are stored in the state _rejected and
+// This file holds the rules for late rows. The causes that it returns are stored in the state _rejected and
 // in dead letters. They may be reworded (docs/adr/0014).
 
 // Watermark is the event time, in nanoseconds, against which one batch judges whether a row is late.
@@ -60,21 +59,6 @@ func (w Watermark) PassedCause(at int64) string {
 func (w Watermark) SessionEnded(at, gap int64) bool {
 	end := at + gap
 	return end >= at && end <= int64(w)
-}
-
-// FutureLimit returns the latest event time that the batch accepts: its timestamp plus TaskContext.Future.
-func (tc *TaskContext) FutureLimit() int64 {
-	now := tc.Batch.Time.UnixNano()
-	if int64(tc.Future) > math.MaxInt64-now {
-		return math.MaxInt64
-	}
-	return now + int64(tc.Future)
-}
-
-// FutureCause is the cause of a row whose event time is later than FutureLimit.
-func (tc *TaskContext) FutureCause(at int64) string {
-	return fmt.Sprintf("event time %s lies more than %s ahead of the batch's clock %s",
-		TimeText(at), tc.Future, tc.Batch.Time.Format(time.RFC3339Nano))
 }
 
 // EventTimeStep is the step label of rows that are rejected because of their event time.

@@ -39,11 +39,11 @@ func TestLatenessAtTheBoundary(t *testing.T) {
 }
 
 func TestFutureLimitSaturates(t *testing.T) {
-	tc := &TaskContext{Batch: &batch.Batch{Time: time.Unix(0, 5)}, Future: 7}
+	tc := &TaskContext{Batch: &batch.Batch{Time: time.Unix(0, 5)}, Time: &EventTime{Future: 7}}
 	if got := tc.FutureLimit(); got != 12 {
 		t.Errorf("limit %d, want 12", got)
 	}
-	tc.Future = math.MaxInt64
+	tc.Time.Future = math.MaxInt64
 	if got := tc.FutureLimit(); got != math.MaxInt64 {
 		t.Errorf("limit %d, want the largest int64", got)
 	}
@@ -53,7 +53,7 @@ func TestFutureLimitSaturates(t *testing.T) {
 func TestCausesKeepTheirText(t *testing.T) {
 	const second = int64(time.Second)
 	w := Watermark(60 * second)
-	tc := &TaskContext{Batch: &batch.Batch{Time: time.Unix(1, 0).UTC()}, Future: time.Minute}
+	tc := &TaskContext{Batch: &batch.Batch{Time: time.Unix(1, 0).UTC()}, Time: &EventTime{Future: time.Minute}}
 	for _, c := range [][2]string{
 		{
 			w.ClosedCause(0, second+5),

@@ -78,9 +78,11 @@ type EventTime struct {
 	Idle time.Duration
 	// Advances makes the watermark rise with batch time while all partitions are idle.
 	Advances bool
-	// Future is how far an event time may be ahead of the batch timestamp before the row is rejected. Zero means
-	// DefaultFuture.
+	// Future is how far an event time may be ahead of the clock before the row is rejected. If it is zero, no row is
+	// rejected, and those more than DefaultFuture ahead do not raise the watermark.
 	Future time.Duration
+	// Zone is set if the event times are local times, which are held as if they were in UTC.
+	Zone *time.Location
 }
 
 // Defaults of EventTime.

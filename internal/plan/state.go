@@ -48,6 +48,9 @@ type State struct {
 	// Reach is how long before the event time of a result the rows may lie that it is computed from, in nanoseconds. With
 	// windows it counts from their start, and is 0 unless they only mark the times at which groups are complete.
 	Reach int64
+	// Delay is how far the watermark may have to pass the event time of a row until the operator releases it, in
+	// nanoseconds. It is 0 for windows and sessions, whose size and Gap say that.
+	Delay int64
 	// Withholds says that the operator has no windows, but leaves out the results before KeyContext.Cutoff that missing
 	// rows would make wrong.
 	Withholds bool

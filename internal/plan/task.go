@@ -1,8 +1,6 @@
 package plan
 
 import (
-	"time"
-
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/effort"
 	"github.com/tridentd/tridentd/internal/base/hotkey"
@@ -101,8 +99,8 @@ type TaskContext struct {
 	// Skipped and Uncombined are as in txstate.Entry.
 	Skipped    []txstate.Location
 	Uncombined []string
-	// Future is the source's EventTime.Future. See FutureLimit.
-	Future time.Duration
+	// Time is Source.Time in a source task, and nil in later stages.
+	Time *EventTime
 	// Careful makes the task recover the panic of each user function, and treat it as a bad record of that step.
 	// Otherwise the task may let a panic through, which is faster. The executor then runs it again with Careful set.
 	Careful bool

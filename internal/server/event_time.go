@@ -54,6 +54,7 @@ type Wait struct {
 	Step      string           `json:"step,omitempty"`
 	Item      string           `json:"item"`
 	Count     int64            `json:"count"`
+	Future    int64            `json:"future,omitempty"`
 	Partial   bool             `json:"partial"`
 	WaitsFor  string           `json:"waits_for"`
 	Source    string           `json:"source,omitempty"`

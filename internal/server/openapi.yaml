@@ -1205,6 +1205,7 @@ components:
         step: {type: string, description: "In SQL, what the step computes, such as GROUP BY"}
         item: {type: string, description: "What waits, such as open window, session, row or timer"}
         count: {type: integer}
+        future: {type: integer, description: "How many of them wait because of rows that are ahead of the clock, at least"}
         partial: {type: boolean, description: "Not all were counted. With a count of 0, there may be none."}
         waits_for:
           description: >-

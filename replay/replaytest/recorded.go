@@ -46,7 +46,7 @@ const (
 )
 
 // At returns the recording with batch timestamps that begin at clock, for records whose event times would otherwise be
-// rejected as future. A recording with a batches.jsonl has its own timestamps, and is refused.
+// future rows. A recording with a batches.jsonl has its own timestamps, and is refused.
 func (dir Recorded) At(clock time.Time) Input { return recordedAt{dir, clock} }
 
 // recordedAt is a recording with the timestamp of its first batch, which is zero for the default.

@@ -38,7 +38,8 @@ type Input interface {
 // Verify asserts that a pipeline's results depend only on its input. It calls build for each run, which also exposes
 // state that a function holds privately. It sets GOMAXPROCS, so do not use it in parallel tests.
 //
-// It logs a summary of the rejected rows, and fails if all records of a source are rejected as future.
+// It logs a summary of the rejected rows, and fails if all records of a source are rejected or left waiting
+// because they are in the future.
 //
 // With [Live] and [Recorded], it makes the checks of enginetest.Deterministic. Like that, it runs the calling test
 // again in a child process, up to this call, unless the environment has TRIDENTD_TEST_IN_PROCESS=1.

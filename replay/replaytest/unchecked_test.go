@@ -18,7 +18,7 @@ func dates(path string) func() *engine.Pipeline {
 	return func() *engine.Pipeline {
 		p := engine.New("dates")
 		in := engine.From(p, "dates", file.Paths(path), codec.JSON[event]())
-		timed := in.EventTime(func(e event) time.Time { return e.At }, 0)
+		timed := in.EventTime(func(e event) time.Time { return e.At }, 0, engine.FutureBound(time.Hour))
 		engine.Aggregate(engine.GroupBy(timed, func(e event) string { return e.User }, "user"), "n", agg.Count[event]("n"))
 		return p
 	}

@@ -19,7 +19,7 @@ sources:
     kafka: {brokers: [127.0.0.1:1], topics: [orders]}
     decode: json
     types: {id: string, amount: decimal, at: timestamp}
-    time: {field: at, lateness: 1m}
+    time: {field: at, lateness: 1m, future: 1h}
   clicks:
     file: {paths: [nowhere.csv]}
     decode:

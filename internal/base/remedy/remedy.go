@@ -134,6 +134,9 @@ var (
 	BeforeHistory = phrase.Of("to keep older versions from now on, raise the table's %s", phrase.Option("history").InGo("History"))
 	// Future is the remedy for rows whose event time is too far ahead of the clock.
 	Future = phrase.Of("if such times are right, raise %s", timeOption("future", "engine.FutureBound"))
+	// FutureStall is the remedy for a watermark that stands still because all new rows are too far ahead of the clock.
+	FutureStall = phrase.Of("correct the event times or their time zone; if they are right, set %s to how far ahead they can be",
+		timeOption("future", "engine.FutureBound"))
 )
 
 // SetLateness is the remedy for a record that is late by delay, if its source states no lateness.

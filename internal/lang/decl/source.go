@@ -1,6 +1,7 @@
 package decl
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -46,9 +47,10 @@ func sourceField() *setting.Field {
 						"windows close without another record. A producer that resumes with old records finds them late.",
 				},
 				{
-					Name: "future", Kind: setting.Duration, Default: "1h",
-					Doc: "A row whose time is more than this ahead of the batch timestamp is rejected. It goes to " +
-						"`_rejected`, or to `dead_letters` under that policy.",
+					Name: "future", Kind: setting.Duration, Default: "none",
+					Doc: "A row whose time is more than this ahead of the clock is rejected. It goes to `_rejected`, or " +
+						"to `dead_letters` under that policy. Without the setting, all rows count, but those more than " +
+						"an hour ahead do not raise the watermark.",
 				},
 			}},
 			OnBadRecord("Overrides the pipeline's policy."),
@@ -143,6 +145,9 @@ func (b *reader) source(name string, n *setting.Node) *Source {
 			if v := t.Get(o.name); v != nil {
 				*o.to = v.Duration
 			}
+		}
+		if t.Get("future") != nil {
+			s.Time.Future = cmp.Or(s.Time.Future, plan.DefaultFuture)
 		}
 	}
 	return s

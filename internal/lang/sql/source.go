@@ -177,6 +177,10 @@ func (s *script) declareColumns(d *decl.Declaration) {
 			source.SQLColumns = append(source.SQLColumns, catalog.SQLColumn{
 				Name: c.Name, Type: c.Type, Stored: t.Changes(), Default: t.Defaults[c.Name],
 			})
+			isLocalTime := c.Name == t.Time && !c.Type.Is(sqlfunc.Timestamptz) && s.content.Locale.Zone != ""
+			if isLocalTime && source.Time != nil {
+				source.Time.Zone = s.content.Locale.Location()
+			}
 		}
 	}
 	for _, t := range d.Tables {

@@ -30,12 +30,12 @@ sources:
     file: {paths: [views-*.jsonl]}
     decode: json
     types: {at: timestamp}
-    time: {field: at, lateness: 2s}
+    time: {field: at, lateness: 2s, future: 1h}
   buys:
     file: {paths: [buys.jsonl]}
     decode: json
     types: {at: timestamp}
-    time: {field: at, lateness: 2s}
+    time: {field: at, lateness: 2s, future: 1h}
 states:
   teams:
     static: {file: {paths: [teams.csv]}, decode: csv, key: user}

@@ -2,7 +2,6 @@ package yaml
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -88,7 +87,7 @@ func (b *bench) run(at time.Time, watermark int64, inputs ...input) error {
 			Watermarks: slices.Repeat([]int64{watermark}, len(b.plan.Sources)),
 		}
 		if src.Time != nil {
-			tc.Future = cmp.Or(src.Time.Future, plan.DefaultFuture)
+			tc.Time = src.Time
 		}
 		for range b.plan.Exchanges {
 			d := new(plan.Deltas)

@@ -224,7 +224,7 @@ sinks:
 		task := pl.Sources[0].NewTask()
 		tc := &plan.TaskContext{
 			Batch: &batch.Batch{Txid: 1, Time: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}, Partition: batch.Partition{Source: "s"}, EventTime: txstate.NoTime,
-			Future: time.Hour, Watermarks: []int64{txstate.NoTime}, Sinks: make([]*sink.Buffer, 1),
+			Watermarks: []int64{txstate.NoTime}, Sinks: make([]*sink.Buffer, 1),
 		}
 		if err := task.Begin(tc); err != nil {
 			t.Fatal(err)

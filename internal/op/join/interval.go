@@ -453,7 +453,7 @@ func InstallInterval(e *plan.Exchange, waiting state.Schema, op Interval) *plan.
 		j.segments = &segments{keys: keys}
 		return innerJoin{j}
 	}
-	st := &plan.State{Schema: waiting, Reach: op.longestReach(), Withholds: op.Alone != [2]bool{}}
+	st := &plan.State{Schema: waiting, Reach: op.longestReach(), Delay: op.longestWait(), Withholds: op.Alone != [2]bool{}}
 	st.Settings = plan.SettingsOf("interval join", op)
 	e.Kind = &plan.Process{State: st, NewOperator: newOperator}
 	return st

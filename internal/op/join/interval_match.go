@@ -60,6 +60,14 @@ func (o *Interval) longestReach() (longest int64) {
 	return longest
 }
 
+// longestWait returns plan.State.Delay.
+func (o *Interval) longestWait() int64 {
+	if o.Window != nil {
+		return o.longestReach()
+	}
+	return max(o.deadline(0, 0), o.deadline(1, 0))
+}
+
 // shift returns t + d, limited to the range of int64.
 func shift(t, d int64) int64 {
 	if d >= 0 {

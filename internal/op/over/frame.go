@@ -77,6 +77,7 @@ func InstallSorted(e *plan.Exchange, rows state.Schema, f Frame, s Sorting) *pla
 	}
 	st := opstate.Install(e, rows, plan.AsArrived, func() plan.Operator { return &Timed{values: newFrameValues(f), sorting: s} })
 	st.Reach = opstate.Plus(f.Range, int64(s.Spread))
+	st.Delay = int64(s.Spread)
 	// Any other frame can reach back indefinitely, so no time separates the complete ones from the others.
 	st.Withholds = f.Range > 0 || s.ClosesKeys
 	return st

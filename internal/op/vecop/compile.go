@@ -170,6 +170,7 @@ func (c compiler) exchangesOf(x *stages.Operator, states stored.States) []*plan.
 			st := e.OwnState()
 			st.TimeSources = x.TimeSources
 			st.Reach = int64(op.Spread)
+			st.Delay = int64(op.Spread)
 			st.Withholds = true
 		}
 		e.Next = func() plan.StageTask {

@@ -256,10 +256,12 @@ func (in *recordInput) checkTimes(sel []int32) []int32 {
 			cause := fmt.Sprintf("%s is %s, and event time must be within the years %d to %d",
 				in.timeName(), c.Value(int(i)), decode.FirstYear, decode.LastYear)
 			t.reject(i, plan.RejectBad, plan.EventTimeStep, cause)
-		case ns > limit:
+		case ns <= limit:
+			t.tc.EventTime = max(t.tc.EventTime, ns)
+			kept = append(kept, i)
+		case t.tc.RejectsFuture():
 			t.reject(i, plan.RejectFuture, plan.EventTimeStep, t.tc.FutureCause(ns))
 		default:
-			t.tc.EventTime = max(t.tc.EventTime, ns)
 			kept = append(kept, i)
 		}
 	}

@@ -55,16 +55,16 @@ func printSummary(w io.Writer, figures string, st *engine.Status, words *plan.Ou
 	fmt.Fprintln(w, figures)
 }
 
-// drainAdvice says what --drain would do with what is open. It returns "" if nothing waits for a watermark.
+// drainAdvice says what --drain would do with what is open. It returns "" if it would release nothing.
 func drainAdvice(open []engine.OpenWindows) string {
-	open = slices.DeleteFunc(slices.Clone(open), func(o engine.OpenWindows) bool { return o.ByBatch })
+	open = slices.DeleteFunc(slices.Clone(open), func(o engine.OpenWindows) bool { return o.DrainsTo.IsZero() })
 	if len(open) == 0 {
 		return ""
 	}
-	last := slices.MaxFunc(open, func(a, b engine.OpenWindows) int { return a.Until.Compare(b.Until) })
+	last := slices.MaxFunc(open, func(a, b engine.OpenWindows) int { return a.DrainsTo.Compare(b.DrainsTo) })
 	return fmt.Sprintf("A later run continues these when more input arrives. Add --drain only if the input has ended:\n"+
 		"it moves the watermark ahead to %s, which closes windows and fires timers early,\n"+
-		"and records that arrive afterwards with an earlier time are late.", last.Until.Format(time.RFC3339Nano))
+		"and records that arrive afterwards with an earlier time are late.", last.DrainsTo.Format(time.RFC3339Nano))
 }
 
 // maxResultNames is how many results the end of a bounded run names.

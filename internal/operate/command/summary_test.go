@@ -11,7 +11,7 @@ import (
 func TestDrainAdvice(t *testing.T) {
 	day := func(n int) time.Time { return time.Date(2026, 1, n, 0, 0, 0, 0, time.UTC) }
 	byBatch := engine.OpenWindows{Kind: "timer", Until: day(31), ByBatch: true}
-	open := []engine.OpenWindows{byBatch, {Kind: "timer", Until: day(30)}, {Kind: "window", Until: day(2)}}
+	open := []engine.OpenWindows{byBatch, {Kind: "timer", DrainsTo: day(30)}, {Kind: "window", DrainsTo: day(2)}}
 	for _, want := range []string{"only if the input has ended", "ahead to 2026-01-30T00:00:00Z", "fires timers early"} {
 		if got := drainAdvice(open); !strings.Contains(got, want) {
 			t.Errorf("%q lacks %q", got, want)

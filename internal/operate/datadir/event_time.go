@@ -3,6 +3,7 @@ package datadir
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/operate/waits"
@@ -106,14 +107,14 @@ func WaitsIn(
 	if !answers.HasStoredPlan() {
 		return server.Waits{}, errWaitsOfOtherVersion
 	}
-	found, err := waits.Read(ctx, answers.Plan(), snap, sources)
+	found, err := waits.Read(ctx, answers.Plan(), snap, sources, time.Now())
 	if err != nil {
 		return server.Waits{}, err
 	}
 	all := server.Waits{Txid: snap.Txid(), Waits: []server.Wait{}}
 	for _, w := range found {
 		converted := server.Wait{
-			Views: w.Views, Sinks: w.Sinks, Step: w.Step, Item: w.Item, Count: w.Count, Partial: w.Partial,
+			Views: w.Views, Sinks: w.Sinks, Step: w.Step, Item: w.Item, Count: w.Count, Future: w.Future, Partial: w.Partial,
 			WaitsFor: string(w.Cause), Source: w.HeldBy.Source, HeldBy: partitionOrNil(w.HeldBy), Watermark: w.Watermark,
 			Due: w.Due, Exact: w.Exact, Message: w.Message,
 		}

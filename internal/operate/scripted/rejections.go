@@ -8,11 +8,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/operate/waits"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/query"
+	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -22,6 +25,7 @@ type Rejections struct {
 	read, bad, late, future int64
 	first                   []string  // describes the first rejected row of each kind
 	unchecked               []string  // the sources without an accepted record, because their times are in the future
+	stalled                 []string  // likewise, but the records were not rejected, and results wait for a watermark
 	clock                   time.Time // the timestamp of the last batch with such records
 }
 
@@ -47,6 +51,7 @@ func RejectionsIn(ctx context.Context, pl *plan.Plan, db *pebblestate.DB) (*Reje
 	r := new(Rejections)
 	accepted := map[string]bool{}
 	ahead := map[string]time.Time{}
+	timeless := map[string]time.Time{} // the timestamp of a source's last batch with records but no event time
 	first, _ := db.Ledger()
 	for e, err := range db.Store().Entries(ctx, max(first, 1), 0) {
 		if err != nil {
@@ -61,8 +66,18 @@ func RejectionsIn(ctx context.Context, pl *plan.Plan, db *pebblestate.DB) (*Reje
 			case part.Records == 0: // it only advances the watermark
 			case part.EventTime != txstate.NoTime:
 				accepted[part.Source] = true
-			case e.Counts.Future > 0:
-				ahead[part.Source] = e.Time
+			default:
+				timeless[part.Source] = e.Time
+				if e.Counts.Future > 0 {
+					ahead[part.Source] = e.Time
+				}
+			}
+		}
+	}
+	for _, s := range pl.Sources {
+		if clock, has := timeless[s.ID]; has && s.Time != nil && s.Time.Future == 0 && !accepted[s.ID] {
+			if err := r.noteStalled(ctx, pl, db, s.ID, clock); err != nil {
+				return nil, err
 			}
 		}
 	}
@@ -74,12 +89,28 @@ func RejectionsIn(ctx context.Context, pl *plan.Plan, db *pebblestate.DB) (*Reje
 		clock, isAhead := ahead[s.ID]
 		// The ledger counts by batch, so the future rows may be those of another source.
 		blamesOthers := kept.total == r.future && kept.bySource[s.ID] == 0
-		if s.Time != nil && isAhead && !accepted[s.ID] && !blamesOthers {
+		if s.Time != nil && s.Time.Future > 0 && isAhead && !accepted[s.ID] && !blamesOthers {
 			r.unchecked = append(r.unchecked, s.ID)
 			r.clock = clock
 		}
 	}
 	return r, err
+}
+
+// noteStalled adds a source without an event time to r.stalled, if results wait for it because of future rows.
+func (r *Rejections) noteStalled(ctx context.Context, pl *plan.Plan, db *pebblestate.DB, source string, clock time.Time) error {
+	snap, err := db.Snapshot()
+	if err != nil {
+		return err
+	}
+	defer snap.Close() //nolint:errcheck // it only reads
+	times := watermark.SourceTime{Source: source, HeldBy: batch.Partition{Source: source}}
+	all, err := waits.Read(ctx, pl, snap, []watermark.SourceTime{times}, clock)
+	if slices.ContainsFunc(all, func(w waits.Wait) bool { return w.Future > 0 && w.HeldBy.Source == source }) {
+		r.stalled = append(r.stalled, source)
+		r.clock = clock
+	}
+	return err
 }
 
 // futureRows counts the future rows that a store still holds.
@@ -138,6 +169,11 @@ func (r *Rejections) Summary(setClock string) string {
 
 // CheckClock returns an error if no record of a source was accepted, because the batch timestamps are too early.
 func (r *Rejections) CheckClock(setClock string) error {
+	if r.stalled != nil {
+		return fmt.Errorf("the test checks nothing for %s: results wait for a watermark that no record raises, "+
+			"because event times are in the future of the batch timestamp %s; %s",
+			phrase.And(r.stalled), rfc(r.clock), setClock)
+	}
 	if r.unchecked == nil {
 		return nil
 	}

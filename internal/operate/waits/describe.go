@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
 )
@@ -26,7 +27,20 @@ func (w *Wait) describe(p *plan.Plan) string {
 	case w.Cause == Match:
 		return subject + ": rows wait for a match in the join, which has its result as soon as the other row arrives"
 	}
-	return p.Speller().Sprintf("%s: %s for %s; %s", subject, w.items(), w.awaited(p), w.timing())
+	return p.Speller().Sprintf("%s: %s for %s; %s%s", subject, w.items(), w.awaited(p), w.timing(), w.future())
+}
+
+// future continues a message with the items that wait because of future rows, if there are any.
+func (w *Wait) future() phrase.Phrase {
+	if w.Future == 0 {
+		return phrase.Plain("")
+	}
+	counted := phrase.Of("; %s because of future rows, which do not raise the watermark", phrase.Count(w.Future, "waits", "wait"))
+	hasNoOtherRows := w.Cause == Record || w.Watermark.IsZero() && w.Future == w.Count
+	if !hasNoOtherRows {
+		return counted
+	}
+	return phrase.Of("%s, so results stall while no other rows arrive (%s)", counted, remedy.FutureStall)
 }
 
 func (w *Wait) subject(p *plan.Plan) string {

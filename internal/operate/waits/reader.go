@@ -8,6 +8,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/paging"
+	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -48,7 +49,7 @@ func newReader(p *plan.Plan, snap *pebblestate.Snapshot) *reader {
 }
 
 // waitsOf returns an element for each kind of item that waits in the operator of an exchange, or that may.
-func (r *reader) waitsOf(ctx context.Context, e *plan.Exchange) []Wait {
+func (r *reader) waitsOf(ctx context.Context, e *plan.Exchange, horizon watermark.Horizon) []Wait {
 	op := e.NewOperator()
 	kinds := compute.WaitingIn(op)
 	if len(kinds) == 0 && !awaitsOnlyMatches(op) {
@@ -63,7 +64,7 @@ func (r *reader) waitsOf(ctx context.Context, e *plan.Exchange) []Wait {
 	case err != nil:
 		return []Wait{{Item: kinds[0].WaitsWith(), Partial: true, Err: err}}
 	}
-	tallies, complete := r.examine(ctx, e.OwnState(), op, kinds)
+	tallies, complete := r.examine(ctx, e.OwnState(), op, kinds, compute.HorizonsOfKinds(op, horizon))
 	var all []Wait
 	for i, t := range tallies {
 		if complete && t.count == 0 {
@@ -74,7 +75,8 @@ func (r *reader) waitsOf(ctx context.Context, e *plan.Exchange) []Wait {
 			t.due = first
 		}
 		all = append(all, Wait{
-			Item: kinds[i].WaitsWith(), Count: t.count, Partial: !complete, Due: time.Unix(0, t.due).UTC(), Exact: t.exact,
+			Item: kinds[i].WaitsWith(), Count: t.count, Future: t.future, Partial: !complete,
+			Due: time.Unix(0, t.due).UTC(), Exact: t.exact,
 		})
 	}
 	return all
@@ -92,9 +94,10 @@ func (r *reader) firstTimer(ctx context.Context, st *plan.State) (int64, error) 
 
 // tally sums up the items of one kind.
 type tally struct {
-	count int64
-	due   int64 // no item is released earlier
-	exact bool  // an item is released then
+	count  int64
+	future int64 // of count
+	due    int64 // no item is released earlier
+	exact  bool  // an item is released then
 }
 
 // add counts the items of a key, of which the last is released at until. wake is the time of the key's timer.
@@ -113,7 +116,7 @@ func (t *tally) add(count, wake, until int64) {
 
 // examine counts the items of each kind in an operator's state. complete reports whether it has seen all keys.
 func (r *reader) examine(
-	ctx context.Context, st *plan.State, op plan.Operator, kinds []plan.Waiting,
+	ctx context.Context, st *plan.State, op plan.Operator, kinds []plan.Waiting, horizons []watermark.Horizon,
 ) (tallies []tally, complete bool) {
 	tallies = make([]tally, len(kinds))
 	if !time.Now().Before(r.examineUntil) {
@@ -131,7 +134,9 @@ func (r *reader) examine(
 				return err
 			}
 			if count > 0 && until != compute.Never {
-				tallies[i].add(count, op.Wake(value), until)
+				wake := op.Wake(value)
+				tallies[i].add(count, wake, until)
+				tallies[i].future += horizons[i].FutureItems(count, wake, until)
 			}
 		}
 		return nil

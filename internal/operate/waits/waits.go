@@ -43,6 +43,8 @@ type Wait struct {
 	// Count is the number of items. If Partial is set, there may be more, and a Count of 0 means that there may be none.
 	Count   int64
 	Partial bool
+	// Future is how many of the items wait because of future rows, at least.
+	Future int64
 	// Due is when the first item is released. Unless Exact is set, that may be later. It is zero if it is unknown, or if
 	// the cause is Match.
 	Due   time.Time
@@ -62,9 +64,12 @@ type Wait struct {
 }
 
 // Read lists what waits in a snapshot, in the order of the plan that has computed it. sources must not be newer than the
-// snapshot.
-func Read(ctx context.Context, p *plan.Plan, snap *pebblestate.Snapshot, sources []watermark.SourceTime) ([]Wait, error) {
-	windows, err := compute.OpenWindowsIn(ctx, p, snap)
+// snapshot. now decides which rows are in the future.
+func Read(
+	ctx context.Context, p *plan.Plan, snap *pebblestate.Snapshot, sources []watermark.SourceTime, now time.Time,
+) ([]Wait, error) {
+	horizons := watermark.HorizonsAt(p, nil, now)
+	windows, err := compute.OpenWindowsIn(ctx, p, snap, horizons)
 	if err != nil {
 		return nil, err
 	}
@@ -87,11 +92,13 @@ func Read(ctx context.Context, p *plan.Plan, snap *pebblestate.Snapshot, sources
 			s.delays = true
 			s.isInOrder = true
 			if open, has := windows[rows.Schema.Name]; has {
-				s.waits = []Wait{{Item: "open window", Count: open.Count, Due: time.Unix(0, open.FirstEnd).UTC(), Exact: true}}
+				s.waits = []Wait{{
+					Item: "open window", Count: open.Count, Future: open.Future, Due: time.Unix(0, open.FirstEnd).UTC(), Exact: true,
+				}}
 			}
 		case e.Process() != nil:
 			s.delays = len(compute.WaitingIn(e.NewOperator())) > 0
-			s.waits = r.waitsOf(ctx, e)
+			s.waits = r.waitsOf(ctx, e, horizons.Of(own))
 		}
 		steps = append(steps, s)
 	}

@@ -20,7 +20,7 @@ func (c Carry) Waits(p *Program) (all []watermark.Wait) {
 			}
 		}
 		if until != Never && until > c.Times.Least(st.TimeSources) {
-			all = append(all, watermark.Wait{Name: e.Rows().Schema.Name, Sources: st.TimeSources, Until: until})
+			all = append(all, watermark.Wait{Name: e.Rows().Schema.Name, Sources: st.TimeSources, Until: until, State: st})
 		}
 	}
 	return all

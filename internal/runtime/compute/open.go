@@ -5,12 +5,14 @@ import (
 	"context"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/paging"
+	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -20,45 +22,83 @@ type OpenState struct {
 	Name, Kind string
 	Count      int64
 	Until      int64 // the clock that closes the last of them
+	// Future is how many of them wait because of future rows, at least. Drained is the clock that closes all others.
+	Future, Drained int64
+}
+
+func newOpenState(st *plan.State, name, kind string) OpenState {
+	return OpenState{State: st, Name: name, Kind: kind, Until: math.MinInt64, Drained: math.MinInt64}
 }
 
 func (o *OpenState) add(count, until int64) {
-	if count > 0 && until != Never { // a window that ends after the last representable time cannot close
-		o.Count, o.Until = o.Count+count, max(o.Until, until)
-	}
+	o.Count += count
+	o.Until = max(o.Until, until)
 }
 
-// OpenStates lists the states in which the last committed batch has left something open. No batch is in flight.
-func (p *Program) OpenStates(ctx context.Context, db Store, h Head) ([]OpenState, error) {
+// OpenStates lists the states in which the last committed batch has left something open. now decides which rows are in
+// the future. No batch is in flight.
+func (p *Program) OpenStates(ctx context.Context, db Store, h Head, now time.Time) ([]OpenState, error) {
 	var all []OpenState
+	horizons := watermark.HorizonsAt(p.plan, h.Times, now)
 	for _, st := range p.Windowed {
-		o := OpenState{State: st, Name: st.Schema.Name, Kind: "window", Until: math.MinInt64}
-		clock := h.Times.Least(st.TimeSources)
-		if st.Clock == plan.ClockBatch {
-			clock = h.Clock.UnixNano()
-		}
-		for start, closed := range h.windows[o.Name].closedAt { // order: a count and a maximum
-			if end := endOf(st.Schema.Window, o.Name, start); closed == 0 && end > clock {
-				o.add(1, end)
-			}
-		}
-		all = append(all, o)
+		all = append(all, h.openWindows(st, horizons.Of(st)))
 	}
 	for _, x := range p.plan.Exchanges {
 		if x.Process() == nil {
 			continue
 		}
-		own := OpenState{State: x.OwnState(), Name: x.Name, Until: math.MinInt64}
-		if x.OutputState() != nil {
-			own.Name = x.OutputState().Schema.Name
-		}
-		counted, err := own.scan(ctx, db, WaitingIn(x.NewOperator())...)
+		counted, err := openItems(ctx, db, x, horizons.Of(x.OwnState()))
 		if err != nil {
 			return nil, err
 		}
 		all = append(all, counted...)
 	}
 	return slices.DeleteFunc(all, func(o OpenState) bool { return o.Count == 0 }), nil
+}
+
+// openWindows counts the windows of a state that its clock has not reached.
+func (h Head) openWindows(st *plan.State, horizon watermark.Horizon) OpenState {
+	o := newOpenState(st, st.Schema.Name, "window")
+	clock := h.Times.Least(st.TimeSources)
+	if st.Clock == plan.ClockBatch {
+		clock = h.Clock.UnixNano()
+	}
+	for key, closed := range h.windows[o.Name].closedAt { // order: counts and maxima
+		start := startOf(o.Name, key)
+		end := st.Schema.Window.End(start)
+		if closed != 0 || end <= clock || end == Never {
+			continue
+		}
+		o.add(1, end)
+		if horizon.IsFutureWindow(start, end) {
+			o.Future++
+		} else {
+			o.Drained = max(o.Drained, end)
+		}
+	}
+	return o
+}
+
+// openItems counts the pending items of each kind in the operator of an exchange.
+func openItems(ctx context.Context, db Store, x *plan.Exchange, horizon watermark.Horizon) ([]OpenState, error) {
+	name := x.Name
+	if x.OutputState() != nil {
+		name = x.OutputState().Schema.Name
+	}
+	op := x.NewOperator()
+	kinds := WaitingIn(op)
+	horizons := HorizonsOfKinds(op, horizon)
+	counted := make([]OpenState, len(kinds))
+	for i, kind := range kinds {
+		counted[i] = newOpenState(x.OwnState(), name, kind.WaitsWith())
+	}
+	err := scanWaiting(ctx, db, &x.OwnState().Schema, kinds, func(kind int, value []byte, count, until int64) {
+		o, wake := &counted[kind], op.Wake(value)
+		o.add(count, until)
+		o.Future += horizons[kind].FutureItems(count, wake, until)
+		o.Drained = max(o.Drained, horizons[kind].Drained(wake, until))
+	})
+	return counted, err
 }
 
 // WaitingIn lists the kinds of items that an operator holds back, in the order in which a drain releases them.
@@ -72,41 +112,44 @@ func WaitingIn(op plan.Operator) (kinds []plan.Waiting) {
 	return kinds
 }
 
-// CountWaiting counts the pending items in the stored state of an operator, which need not be part of a program.
-func CountWaiting(ctx context.Context, db Store, s state.Schema, items plan.Waiting) (int64, error) {
-	o := OpenState{State: &plan.State{Schema: s}}
-	counted, err := o.scan(ctx, db, items)
-	if err != nil {
-		return 0, err
+// HorizonsOfKinds returns a horizon for each element of WaitingIn, given that of the operator's state.
+func HorizonsOfKinds(op plan.Operator, own watermark.Horizon) []watermark.Horizon {
+	if _, ok := op.(plan.Buffering); ok {
+		return []watermark.Horizon{own.OfInput(), own}
 	}
-	return counted[0].Count, nil
+	return []watermark.Horizon{own}
 }
 
-// scan reads the state once, and returns a copy of o with the pending items of each kind.
-func (o *OpenState) scan(ctx context.Context, db Store, kinds ...plan.Waiting) ([]OpenState, error) {
+// CountWaiting counts the pending items in the stored state of an operator, which need not be part of a program.
+func CountWaiting(ctx context.Context, db Store, s state.Schema, items plan.Waiting) (total int64, _ error) {
+	err := scanWaiting(ctx, db, &s, []plan.Waiting{items}, func(_ int, _ []byte, count, _ int64) { total += count })
+	return total, err
+}
+
+// scanWaiting reads a state once. It calls visit for each value and kind with pending items that can be released.
+func scanWaiting(
+	ctx context.Context, db Store, s *state.Schema, kinds []plan.Waiting, visit func(kind int, value []byte, count, until int64),
+) error {
 	if len(kinds) == 0 {
-		return nil, nil
+		return nil
 	}
 	snap, err := db.Snapshot()
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer snap.Close() //nolint:errcheck // it only reads
-	counted := make([]OpenState, len(kinds))
-	for i, kind := range kinds {
-		counted[i] = *o
-		counted[i].Kind = kind.WaitsWith()
-	}
 	var malformed error
 	add := func(value []byte) {
 		for i, kind := range kinds {
 			count, until, err := kind.Waits(value)
-			counted[i].add(count, until)
 			malformed = cmp.Or(malformed, err)
+			if err == nil && count > 0 && until != Never { // what ends after the last representable time cannot close
+				visit(i, value, count, until)
+			}
 		}
 	}
-	if err := (paging.Reader{Snapshot: snap, Schema: &o.Schema}).EachValue(ctx, add); err != nil || malformed == nil {
-		return counted, err
+	if err := (paging.Reader{Snapshot: snap, Schema: s}).EachValue(ctx, add); err != nil || malformed == nil {
+		return err
 	}
-	return nil, phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "state "+o.Schema.Name, malformed, remedy.Restore)
+	return phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "state "+s.Name, malformed, remedy.Restore)
 }

@@ -234,10 +234,7 @@ func (s *Stages) beginSourceTask(w *sourceWorker, from *pools, j *Job, r batch.R
 		tc.PartitionColumns = hive.ColumnsOf(r.Topic)
 	}
 	if src.Time != nil {
-		tc.Future = src.Time.Future
-		if tc.Future == 0 {
-			tc.Future = plan.DefaultFuture
-		}
+		tc.Time = src.Time
 		tc.EventTime = before.PartTime(r.Partition)
 	}
 	return tc

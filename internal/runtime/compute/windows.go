@@ -15,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 )
@@ -108,12 +109,15 @@ func windowsIn(ctx context.Context, snap *pebblestate.Snapshot, states []*plan.S
 // UnclosedWindows describes the open windows of a state.
 type UnclosedWindows struct {
 	Count    int64
+	Future   int64 // of Count: those that can have only future rows
 	FirstEnd int64
 }
 
 // OpenWindowsIn returns the open windows in a snapshot by the names of their states. It leaves out the states in which
 // no window can close.
-func OpenWindowsIn(ctx context.Context, p *plan.Plan, snap *pebblestate.Snapshot) (map[string]UnclosedWindows, error) {
+func OpenWindowsIn(
+	ctx context.Context, p *plan.Plan, snap *pebblestate.Snapshot, horizons watermark.Horizons,
+) (map[string]UnclosedWindows, error) {
 	var states []*plan.State
 	for _, e := range p.Exchanges {
 		if rows := e.Rows(); rows != nil && rows.Schema.Window != nil {
@@ -125,11 +129,18 @@ func OpenWindowsIn(ctx context.Context, p *plan.Plan, snap *pebblestate.Snapshot
 		return nil, err
 	}
 	all := map[string]UnclosedWindows{}
-	for name, w := range windows { // order: a map is made
+	for _, st := range states {
+		name, horizon := st.Schema.Name, horizons.Of(st)
+		w := windows[name]
 		open := UnclosedWindows{FirstEnd: w.firstEnd()}
-		for _, closed := range w.closedAt { // order: a count
-			if closed == 0 {
-				open.Count++
+		for key, closed := range w.closedAt { // order: counts
+			if closed != 0 {
+				continue
+			}
+			open.Count++
+			start := startOf(name, key)
+			if horizon.IsFutureWindow(start, st.Schema.Window.End(start)) {
+				open.Future++
 			}
 		}
 		if open.FirstEnd != Never {
@@ -272,12 +283,15 @@ func startsOf(set *state.WriteSet) map[string]struct{} {
 }
 
 // endOf is where the window with an encoded start ends.
-func endOf(w *state.Window, name, start string) int64 {
+func endOf(w *state.Window, name, start string) int64 { return w.End(startOf(name, start)) }
+
+// startOf decodes the start of a window of the named state.
+func startOf(name, start string) int64 {
 	v, _, err := value.DecodeKey([]byte(start))
 	if err != nil {
 		panic(fmt.Sprintf("exec: state %s: window key %x: %v", name, start, err))
 	}
-	return w.End(v.Nanos())
+	return v.Nanos()
 }
 
 // leadingTime returns the encoded time at the beginning of a key.

@@ -20,7 +20,9 @@ type OpenWindows struct {
 	State     string
 	Kind      string
 	Count     int64
+	Future    int64
 	Until     time.Time
+	DrainsTo  time.Time
 	ByBatch   bool
 	Watermark time.Time
 	HeldBy    batch.Partition
@@ -56,9 +58,12 @@ func (p *planner) chooseDrain(ctx context.Context, b *batch.Batch) (bool, error)
 	if due, err := p.dueBy(ctx, head.Times, p.drainBounds.batchTime(b.Time), nil); err != nil || due {
 		return due, err
 	}
-	open, err := p.program.OpenStates(ctx, p.db(), head)
+	open, err := p.program.OpenStates(ctx, p.db(), head, b.Time)
 	if err != nil {
 		return false, err
+	}
+	for i := range open { // future rows stay open, because the watermark would otherwise make all later input late
+		open[i].Until = open[i].Drained
 	}
 	open = p.drainBounds.next(open, head.Times)
 	for i, src := range p.plan.Sources {
@@ -82,7 +87,7 @@ func (p *planner) chooseDrain(ctx context.Context, b *batch.Batch) (bool, error)
 // StillOpen lists what the last committed batch has left open, and what holds it. No batch may be in flight.
 func (x *Executor) StillOpen(ctx context.Context) ([]OpenWindows, error) {
 	head, _ := x.line.state()
-	states, err := x.program.OpenStates(ctx, x.db(), head)
+	states, err := x.program.OpenStates(ctx, x.db(), head, head.Clock)
 	if err != nil || len(states) == 0 {
 		return nil, err
 	}
@@ -96,12 +101,15 @@ func (x *Executor) StillOpen(ctx context.Context) ([]OpenWindows, error) {
 	all := make([]OpenWindows, len(states))
 	for i, s := range states {
 		o := &all[i]
-		*o = OpenWindows{State: s.Name, Kind: s.Kind, Count: s.Count, Until: time.Unix(0, s.Until).UTC()}
+		*o = OpenWindows{State: s.Name, Kind: s.Kind, Count: s.Count, Future: s.Future, Until: time.Unix(0, s.Until).UTC()}
 		o.ByBatch = s.Clock == plan.ClockBatch
 		if o.ByBatch {
 			continue
 		}
 		mark := head.Times.Least(s.TimeSources)
+		if s.Drained > mark {
+			o.DrainsTo = time.Unix(0, s.Drained).UTC()
+		}
 		if mark != txstate.NoTime {
 			o.Watermark = time.Unix(0, mark).UTC()
 		}
@@ -120,6 +128,9 @@ func (x *Executor) StillOpen(ctx context.Context) ([]OpenWindows, error) {
 func (o OpenWindows) String() string {
 	text := fmt.Sprintf("%s: %s still open, until %s", o.State,
 		phrase.Count(o.Count, o.Kind+" is", o.Kind+"s are"), o.Until.Format(time.RFC3339Nano))
+	if o.Future > 0 {
+		text += fmt.Sprintf(" (%d because of future rows, which move neither the watermark nor a drain)", o.Future)
+	}
 	switch {
 	case o.ByBatch:
 		return text + " of batch time, which only a later run reaches"

@@ -58,7 +58,7 @@ func (p *planner) chooseAdvanced(b *batch.Batch) {
 			*spell = idleSpell{began: began, mark: mark, markedAt: b.Time}
 		}
 		now := b.Time.Truncate(watchEvery) // so that close timers share a batch
-		if to := min(spell.markAt(now), now.Add(-src.Time.Lateness).UnixNano()); to > mark {
+		if to := min(spell.markAt(now), src.Time.Clock(now)-int64(src.Time.Lateness)); to > mark {
 			b.Advanced = append(b.Advanced, batch.Advance{Source: src.ID, Time: to})
 		}
 	}

@@ -161,7 +161,7 @@ func (w *world) everything() *engine.Pipeline {
 	p := engine.New("test", engine.OnBadRecord(w.policy), engine.WithBatching(w.batch))
 	teams := engine.Static(p, "teams", w.teams, codec.CSV[tag](), func(t tag) string { return t.User })
 	events := engine.From(p, "events", w.events, codec.JSON[event]()).
-		EventTime(func(e event) time.Time { return e.At }, 5*time.Second, engine.IdleAfter(time.Hour))
+		EventTime(func(e event) time.Time { return e.At }, 5*time.Second, engine.IdleAfter(time.Hour), engine.FutureBound(time.Hour))
 	byUser := engine.GroupBy(events, func(e event) string { return e.User }, "user")
 	engine.Aggregate(byUser, "sums", agg.SumOf("sum", func(e event) int64 { return e.N }))
 	engine.Aggregate(byUser, "means", agg.MeanOf("mean", func(e event) float64 { return float64(e.N) / 3 }))

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -19,6 +20,7 @@ type Wait struct {
 	Name    string
 	Sources []int // as in plan.State.TimeSources
 	Until   int64 // for the first of the results
+	State   *plan.State
 }
 
 // Progress is the condition of a run's watermarks at one moment. It explains to the user what they hold up.
@@ -39,11 +41,14 @@ type stall struct {
 	states phrase.Names
 	until  int64
 	table  string // the source of a table that follows this one, or ""
+	// isFuture says that the result that needs until waits because of future rows.
+	isFuture bool
 }
 
 // Stalls returns a warning for each source whose watermark stands still while states wait for it.
 func (p *Progress) Stalls(waits []Wait) (warnings []string) {
 	stalls := make([]stall, len(p.Plan.Sources))
+	horizons := HorizonsAt(p.Plan, p.Times, p.Now)
 	for _, w := range waits {
 		clock := p.Times.Least(w.Sources)
 		for _, source := range w.Sources {
@@ -51,7 +56,7 @@ func (p *Progress) Stalls(waits []Wait) (warnings []string) {
 				continue
 			}
 			for _, holder := range p.holders(source, w.Until) {
-				stalls[holder].add(w)
+				stalls[holder].add(w, horizons.Of(w.State))
 				if holder != source {
 					stalls[holder].table = p.Plan.Sources[source].ID
 				}
@@ -70,9 +75,10 @@ func (p *Progress) Stalls(waits []Wait) (warnings []string) {
 	return warnings
 }
 
-func (s *stall) add(w Wait) {
+func (s *stall) add(w Wait, horizon Horizon) {
 	if len(s.states) == 0 || w.Until < s.until {
 		s.until = w.Until
+		s.isFuture = horizon.IsFuture(w.Until)
 	}
 	if !slices.Contains(s.states, w.Name) {
 		s.states = append(s.states, w.Name)
@@ -122,6 +128,9 @@ func (p *Progress) cause(source int, s stall) phrase.Phrase {
 		return phrase.Of("%s becomes idle only after %s without records (send it a later record, or shorten %s)",
 			p.Plan.NamePartition(p.Times.Holder(src.ID, p.Idle)), plan.Duration(cmp.Or(src.Time.Idle, plan.DefaultIdle)),
 			idleOption)
+	}
+	if s.isFuture {
+		return phrase.Of("all that waits is from future rows, which do not raise it (%s)", remedy.FutureStall)
 	}
 	if src.Time.Advances && p.Times.Marks[source] != txstate.NoTime {
 		return nil

@@ -1,7 +1,10 @@
 package compat
 
 import (
+	"time"
+
 	"github.com/tridentd/tridentd/connect/kafka"
+	"github.com/tridentd/tridentd/daemon"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/test/compat/testdata/f7d0d45/programs/flights"
 	"github.com/tridentd/tridentd/internal/test/compat/testdata/f7d0d45/programs/functions"
@@ -39,7 +42,7 @@ var firstRelease = &release{
 	programs: map[string]func(){
 		"flights":   flights.Main,
 		"functions": functions.Main,
-		"operators": operators.Main,
+		"operators": func() { daemon.Main(rejectingFuture(operators.Operators()), rejectingFuture(operators.Letters())) },
 		"orders":    orders.Main,
 		"ownsink":   ownsink.Main,
 		"reach":     reach.Main,
@@ -48,4 +51,19 @@ var firstRelease = &release{
 		"totals":    totals.Main,
 		"trending":  trending.Main,
 	},
+}
+
+// rejectingFuture gives the sources of a recorded program the effect of engine.FutureBound(time.Hour). The program cannot
+// be edited, but all plans of a pipeline share its sources.
+func rejectingFuture(p *engine.Pipeline) *engine.Pipeline {
+	pl, err := p.Plan()
+	if err != nil {
+		panic(err)
+	}
+	for _, source := range pl.Sources {
+		if source.Time != nil {
+			source.Time.Future = time.Hour
+		}
+	}
+	return p
 }

@@ -12,7 +12,7 @@ sources:
     file: {paths: [in/events-*.jsonl]}
     decode: json
     types: {id: string, user: string, code: string, n: int, at: timestamp}
-    time: {field: at, lateness: 2m, idle: 36500d}
+    time: {field: at, lateness: 2m, idle: 36500d, future: 1h}
   payments:
     file: {paths: [in/payments.jsonl]}
     decode: json

@@ -10,12 +10,12 @@ sources:
     file: {paths: [in/events-*.jsonl]}
     decode: json
     types: {id: string, user: string, kind: string, tags: string, code: string, amount: decimal, n: int, ratio: float, at: timestamp}
-    time: {field: at, lateness: 2m, idle: 36500d}
+    time: {field: at, lateness: 2m, idle: 36500d, future: 1h}
   payments:
     file: {paths: [in/payments.jsonl]}
     decode: json
     types: {event: string, paid: int, at: timestamp}
-    time: {field: at, lateness: 2m, idle: 36500d}
+    time: {field: at, lateness: 2m, idle: 36500d, future: 1h}
   users:
     file: {paths: [in/users.jsonl]}
     decode: json
