@@ -135,6 +135,7 @@ func (s *stamper) stamp(rc *rec, t time.Time, op codec.ChangeOp) bool {
 	if ns > s.limit {
 		return true
 	}
+	rc.tc.ShowsTime = true
 	if op != codec.OpSnapshot || !s.source.agesRows { // the rows of a snapshot are not ordered by time
 		rc.tc.EventTime = max(rc.tc.EventTime, ns)
 	}

@@ -190,7 +190,7 @@ type Snapshot struct {
 type SavedPosition struct {
 	batch.Position
 	EventTime int64      // as RangeEntry.EventTime
-	MovedAt   time.Time  // the timestamp of batch Txid; zero while Txid is 0
+	MovedAt   time.Time  // the timestamp of batch Txid, or with event time of the last batch that found one; zero while Txid is 0
 	Txid      batch.Txid // the batch that last moved it; the same as Joined until one does
 	Joined    batch.Txid // the batch whose entry lists it as joined; 0 if none has committed yet
 }

@@ -128,6 +128,9 @@ type TaskContext struct {
 
 	// EventTime is the latest event time in the partition, in nanoseconds. The task raises it.
 	EventTime int64
+	// ShowsTime says that a record has had an event time that counts for the watermark, or was a row of a snapshot. A
+	// partition without such records becomes idle.
+	ShowsTime bool
 	// Out receives the deltas for each exchange, by index in Plan.Exchanges.
 	Out []*Deltas
 	// Persist receives the rows for each persist, by index in Plan.Persists, in the form that its Apply expects. An

@@ -258,6 +258,7 @@ func (in *recordInput) checkTimes(sel []int32) []int32 {
 			t.reject(i, plan.RejectBad, plan.EventTimeStep, cause)
 		case ns <= limit:
 			t.tc.EventTime = max(t.tc.EventTime, ns)
+			t.tc.ShowsTime = true
 			kept = append(kept, i)
 		case t.tc.RejectsFuture():
 			t.reject(i, plan.RejectFuture, plan.EventTimeStep, t.tc.FutureCause(ns))

@@ -95,8 +95,12 @@ func advancesWatermark(s *stages.Step) bool {
 func (t *task) noteTimes(d *decode.Changes) {
 	c, limit := t.times, t.tc.FutureLimit()
 	for _, i := range d.Taken {
-		if d.Events[i].Op != debezium.OpSnapshot && !c.IsNull(int(i)) && decode.IsEventTime(c.Instant(int(i))) && c.Int[i] <= limit {
+		switch {
+		case d.Events[i].Op == debezium.OpSnapshot:
+			t.tc.ShowsTime = true
+		case !c.IsNull(int(i)) && decode.IsEventTime(c.Instant(int(i))) && c.Int[i] <= limit:
 			t.tc.EventTime = max(t.tc.EventTime, c.Int[i])
+			t.tc.ShowsTime = true
 		}
 	}
 }

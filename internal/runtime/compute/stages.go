@@ -172,7 +172,8 @@ func (s *Stages) beginTask(f *taskFrame, j *Job, before *watermark.Times, shard 
 func (f *taskFrame) finish(p batch.Partition) Task {
 	tc := &f.context
 	out := &exchange.TaskOutput{
-		Partition: p, Rows: tc.Rows, EventTime: tc.EventTime, Filtered: tc.Filtered, Warnings: tc.Warnings,
+		Partition: p, Rows: tc.Rows, EventTime: tc.EventTime, ShowsTime: tc.ShowsTime, Filtered: tc.Filtered,
+		Warnings: tc.Warnings,
 	}
 	if f.outbox != nil {
 		out.Deltas = f.outbox.Finish()

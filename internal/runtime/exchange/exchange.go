@@ -27,6 +27,8 @@ type TaskOutput struct {
 	UnknownSchemas string
 	// EventTime is the largest event time seen in the source partition so far, or txstate.NoTime.
 	EventTime int64
+	// ShowsTime is as in plan.TaskContext.
+	ShowsTime bool
 	// Deltas holds the deltas for the exchanges that the task feeds.
 	Deltas plan.Outgoing
 	// Kept is nil, or describes for each of Plan.Sinks the records that have stayed with the slots of a cluster.

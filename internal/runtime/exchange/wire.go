@@ -10,7 +10,7 @@ import (
 )
 
 // wireVersion is the first byte of an encoded TaskOutput. The encoding is never stored.
-const wireVersion = 5
+const wireVersion = 6
 
 // Wire is an Exchange that encodes and decodes every output. Determinism tests use it to show in one process that no
 // result depends on memory shared between stages, which the workers of a cluster do not have.
@@ -42,6 +42,7 @@ func Append(b []byte, out *TaskOutput) []byte {
 	b = enc.AppendVarint(b, out.Input.Bytes)
 	b = enc.AppendUint64(b, out.Input.Digest)
 	b = enc.AppendVarint(b, out.EventTime)
+	b = enc.AppendBool(b, out.ShowsTime)
 	b = enc.AppendVarint(b, out.Filtered)
 	b = appendRowCounts(b, out.Rows)
 	b = enc.AppendString(b, out.UnknownSchemas)
@@ -73,6 +74,7 @@ func Read(r *enc.Reader, shards int) *TaskOutput {
 		Partition: ReadPartition(r),
 		Input:     batch.Input{Records: r.Varint(), Bytes: r.Varint(), Digest: r.Uint64()},
 		EventTime: r.Varint(),
+		ShowsTime: r.Bool(),
 		Filtered:  r.Varint(),
 		Rows:      readRowCounts(r),
 	}

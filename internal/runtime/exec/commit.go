@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/invariant"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
-	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -91,7 +91,7 @@ func (c *committer) commit(ctx context.Context, batches []pending) ([]*txstate.E
 	began := c.cfg.Now()
 	head, _ := c.line.state()
 	chain := head.Chain
-	joined, read := map[batch.Partition]batch.Txid{}, map[string]uint64{}
+	saved, read := map[batch.Partition]txstate.SavedPosition{}, map[string]uint64{}
 	entries, commits := make([]*txstate.Entry, len(batches)), make([]pebblestate.Commit, len(batches))
 	for i, b := range batches {
 		e := c.ledgerEntry(b.Result)
@@ -100,7 +100,7 @@ func (c *committer) commit(ctx context.Context, batches []pending) ([]*txstate.E
 		e.Committed = began
 		e.Took = b.took
 		entries[i], commits[i] = e, c.commitOf(b.Result, e)
-		commits[i].Positions = c.positionsOf(e, b.Carry.Times, joined)
+		commits[i].Positions = c.positionsOf(e, b.Result, saved)
 		commits[i].Input = c.sources.inboxes.inputOf(b.Job.Batch, read)
 	}
 	commits[0].Schemas = slices.Concat(c.schemas, commits[0].Schemas)
@@ -161,25 +161,33 @@ func (c *committer) markDisposable(sets []*state.WriteSet) {
 	}
 }
 
-// positionsOf returns the positions of the partitions that a batch admits or moves. joined tracks the partitions that
-// batches of the same commit have admitted.
-func (c *committer) positionsOf(e *txstate.Entry, t *watermark.Times, joined map[batch.Partition]batch.Txid) []txstate.SavedPosition {
+// positionsOf returns the positions of the partitions that a batch admits or moves. saved tracks those that batches of
+// the same commit have returned.
+func (c *committer) positionsOf(
+	e *txstate.Entry, res *compute.Result, saved map[batch.Partition]txstate.SavedPosition,
+) []txstate.SavedPosition {
 	all := make([]txstate.SavedPosition, 0, len(e.Joined)+len(e.Ranges))
-	add := func(p batch.Position) {
-		at := txstate.SavedPosition{Position: p, EventTime: t.PartTime(p.Partition), MovedAt: e.Time, Txid: e.Txid}
-		at.Joined = joined[p.Partition]
-		if at.Joined == 0 {
-			was, _ := c.line.position(p.Partition)
-			at.Joined = was.Joined
+	add := func(p batch.Position, joined batch.Txid, movedAt time.Time) {
+		at := txstate.SavedPosition{
+			Position: p, EventTime: res.Carry.Times.PartTime(p.Partition), MovedAt: movedAt, Txid: e.Txid, Joined: joined,
 		}
+		saved[p.Partition] = at
 		all = append(all, at)
 	}
 	for _, p := range e.Joined {
-		joined[p.Partition] = e.Txid
-		add(p)
+		add(p, e.Txid, e.Time)
 	}
 	for i := range e.Ranges {
-		add(e.Ranges[i].Position())
+		p := e.Ranges[i].Position()
+		was, isSaved := saved[p.Partition]
+		if !isSaved {
+			was, _ = c.line.position(p.Partition)
+		}
+		movedAt := e.Time
+		if c.isTimeless(res, i) {
+			movedAt = c.shownBefore(p.Partition, was.MovedAt, e.Time)
+		}
+		add(p, was.Joined, movedAt)
 	}
 	return all
 }

@@ -29,7 +29,7 @@ func (p *planner) nextDue() time.Time {
 	if head.Txid == p.firstBatch.after && !p.first.recheck.IsZero() && !p.draining.Load() {
 		return p.first.recheck
 	}
-	if p.draining.Load() || p.needsFirstBatch() || head.Closable(p.program, head.Times, txstate.NoTime) {
+	if p.draining.Load() || p.needsFirstBatch() || p.isIdleBatchNext(head) || head.Closable(p.program, head.Times, txstate.NoTime) {
 		return atOnce
 	}
 	if p.canReleaseWatermark(head) {
@@ -122,7 +122,7 @@ func (p *planner) dueWithoutData(ctx context.Context, b *batch.Batch) (bool, err
 	if flying > 0 {
 		return false, nil
 	}
-	if p.needsFirstBatch() || p.holds.now().NeedsBatch(b.Txid) || releasesWatermark(b, head) {
+	if p.needsFirstBatch() || p.isIdleBatchNext(head) || p.holds.now().NeedsBatch(b.Txid) || releasesWatermark(b, head) {
 		return true, nil
 	}
 	if due, err := p.dueBy(ctx, head.Times, b.Time, b.HeldClocks); err != nil || due || !head.WaitsForWatermark(p.program) {
@@ -207,6 +207,9 @@ func (p *planner) reached(ends map[batch.Partition]int64) bool {
 	}
 	now, through := p.line.committedThrough(ends)
 	through = through && len(now.Held) == 0
+	if through && p.awaitsIdleBatch() {
+		return false
+	}
 	p.mu.Lock()
 	if !through || p.reachedAt == nil {
 		p.reachedAt, p.reachedWhen = now, p.cfg.Now().Truncate(time.Millisecond)

@@ -15,9 +15,9 @@ import (
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// chooseIdle lists the partitions that do not hold the watermark back in batch b: those that have been at their end
-// for the idle timeout, in batch time, the dormant ones, and those that have a saved position but are not read any more.
-// It also lists the watermarks that rise as a result.
+// chooseIdle lists the partitions that do not hold the watermark back in batch b: those that are at their end and
+// have shown no event time for the idle timeout, in batch time, the dormant ones, and those that have a saved position
+// but are not read any more. It also lists the watermarks that rise as a result.
 func (p *planner) chooseIdle(b *batch.Batch) {
 	moves := make(map[batch.Partition]bool, len(b.Ranges))
 	for _, r := range b.Ranges {
@@ -38,8 +38,10 @@ func (p *planner) chooseIdle(b *batch.Batch) {
 		hasArchive = hasArchive || p.hasArchive[em.ID()]
 		active = append(active, batch.Partition{Source: em.ID()})
 		for _, st := range all {
-			isQuiet := !moves[st.Partition] && st.AtEnd && st.Err == nil
-			if st.Dormant || isQuiet && p.cursors[st.Partition].quietFor(b.Time) >= idleTimeout(rule) {
+			c := p.cursors[st.Partition]
+			isRead := st.AtEnd && st.Err == nil
+			isQuiet := !st.Dormant && isRead && !moves[st.Partition] && c.quietFor(b.Time) >= idleTimeout(rule)
+			if st.Dormant || isQuiet || isRead && c.staysTimeless(b.Time, idleTimeout(rule)) {
 				idle = append(idle, st.Partition)
 			} else {
 				active = append(active, st.Partition)
@@ -75,6 +77,7 @@ func (p *planner) idleNow() watermark.Idleness {
 			c := p.cursors[st.Partition]
 			isQuiet := st.AtEnd && st.Err == nil && c != nil && !c.quietSince.IsZero()
 			isIdle := st.Dormant || isQuiet && now.Sub(c.quietSince) >= idleTimeout(rule)
+			isIdle = isIdle || isQuiet && c.staysTimeless(now, idleTimeout(rule))
 			if !isIdle {
 				active = append(active, st.Partition)
 			}
@@ -121,6 +124,15 @@ func (p *planner) countUnread(source string, all []emitter.Status) int {
 		}
 	}
 	return n
+}
+
+// timeRuleOf returns the settings of a partition's event time, or nil if it has none.
+func (e *env) timeRuleOf(part batch.Partition) *plan.EventTime {
+	i, listed := e.program.SourceAt[part.Source]
+	if !listed {
+		return nil
+	}
+	return e.plan.Sources[i].Time
 }
 
 func idleTimeout(rule *plan.EventTime) time.Duration {

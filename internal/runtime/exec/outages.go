@@ -13,7 +13,7 @@ import (
 // producers from writing too, and the first of them to resume must not make the records of the others late. So the
 // count begins again after a start, after an outage, and after the process has been frozen.
 //
-// A bounded run may be shorter than the idle timeout, so it counts from the last batch that read the partition.
+// A bounded run may be shorter than the idle timeout, so it counts from the last batch that read a time there.
 
 const (
 	// watchEvery is how often the sources are examined while the passing of time matters. That does no I/O.
@@ -118,6 +118,7 @@ func (p *planner) restartIdleCounts(now time.Time) {
 	for part, c := range p.cursors { // order: the cursors are independent
 		if all || partitions[part] {
 			c.quietSince = now
+			c.shownAt = now
 		}
 	}
 }

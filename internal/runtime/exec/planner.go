@@ -49,6 +49,8 @@ type planner struct {
 	firstBatch firstBatch
 	// Under Config.OnDrained, draining is set once the end offsets have committed, and drained once nothing is open.
 	draining, drained atomic.Bool
+	// idleBatch is the txid that awaitsIdleBatch has asked for, or 0.
+	idleBatch atomic.Uint64
 
 	// Only open and planBatch use these, and the runner never calls them concurrently.
 	appeared   [][]batch.Position                   // by source: new partitions whose start offsets are not durable yet
@@ -102,8 +104,13 @@ type planner struct {
 type cursor struct {
 	next int64 // where the next range starts
 	// quietSince is where the count towards the idle timeout begins: at the timestamp of the last batch with a range of
-	// the partition, or at the end of an outage.
+	// the partition that is not known to be timeless, or at the end of an outage.
 	quietSince time.Time
+	// shownAt is like quietSince, but leaves out the batches in flight. If it is zero, it equals quietSince.
+	shownAt time.Time
+	// timelessAt is the timestamp of the batch with the last committed range if that is timeless, and otherwise zero.
+	timelessAt time.Time
+	movedAt    time.Time // the timestamp of the run's last batch with a range of the partition
 }
 
 // setCursor adds or replaces the cursor of a partition. The caller holds p.mu.
@@ -239,7 +246,7 @@ func (p *planner) launch(f *flight, after tables, recorded bool) error {
 		b.Joined, p.joining = p.joining, nil
 	}
 	for _, r := range b.Ranges {
-		*p.cursors[r.Partition] = cursor{next: r.End, quietSince: b.Time}
+		p.cursors[r.Partition].move(r.End, b.Time)
 	}
 	f.undo, p.tables = p.tables, after
 	p.line.add(f)
@@ -279,6 +286,7 @@ func (p *planner) retire(f *flight) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.line.remove(f.job.Txid)
+	p.noteTimeless(f.result)
 	waiting := p.finishDeletion(f.job) || p.waiting
 	p.waiting = false
 	p.holds.step(lifecycle.Committed(f.trial))

@@ -1,9 +1,11 @@
 package exec
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
@@ -67,9 +69,12 @@ func (p *planner) sortByTurn(em emitter.Emitter, ranges []batch.Range) {
 		return
 	}
 	sorting.Stable(ranges, func(a, b batch.Range) int {
-		return p.cursors[a.Partition].quietSince.Compare(p.cursors[b.Partition].quietSince)
+		return p.cursors[a.Partition].waitsSince().Compare(p.cursors[b.Partition].waitsSince())
 	})
 }
+
+// waitsSince returns when a partition last had its turn.
+func (c *cursor) waitsSince() time.Time { return cmp.Or(c.movedAt, c.quietSince) }
 
 // withLeftOut corrects the status of the partitions whose ranges have been left out, so that they hold back watermarks
 // and clocks.

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/invariant"
@@ -29,6 +30,9 @@ type timeline struct {
 	flights   map[batch.Txid]*flight         // from Plan until Success or Abort
 	records   map[batch.Txid]*compute.Record // recorded but not committed
 	marks     markLog
+
+	// hasTimeless says that a batch has read a timeless range of a partition whose idle timeout had passed.
+	hasTimeless atomic.Bool
 
 	// archived returns the offset of a partition that positions lacks. It reads the store, so the lock is not held.
 	archived func(batch.Partition) int64
