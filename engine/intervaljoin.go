@@ -181,6 +181,7 @@ func joinInTime[K comparable, A, B, R any](
 		return out
 	}
 	p.timed[join.InstallInterval(e, join.IntervalSchema("", keys.Columns(), nil), j.op)] = out.sources
+	e.OwnState().JoinSides = [2][]string{sourceIDs(a.sources), sourceIDs(b.sources)}
 	defined := len(p.defined)
 	p.define(out.trail, "", j.match)
 	p.defined[defined].Joins = nil // the states of upstream joins do not belong to this one
@@ -222,6 +223,13 @@ func joinInTime[K comparable, A, B, R any](
 		return err
 	})
 	return out
+}
+
+func sourceIDs(sources []*sourceDef) (ids []string) {
+	for _, s := range sources {
+		ids = append(ids, s.declared().plan.ID)
+	}
+	return ids
 }
 
 // keyed returns a function that appends the encoded key of a value.

@@ -18,6 +18,9 @@ type timeSettings plan.EventTime
 
 // IdleAfter sets how long, in batch time, a partition without data holds the watermark back. The default is a minute.
 // Except in a bounded run, the count begins again after a start and after a time in which the partition cannot be read.
+//
+// Without this option or [AdvanceWhenIdle], a join by time waits for a source even if all its partitions are idle. A
+// [Merge] does not, and a value that is late for that reason is a bad record.
 func IdleAfter(d time.Duration) TimeOption { return func(e *timeSettings) { e.Idle = d } }
 
 // AdvanceWhenIdle lets windows close and timers fire after all input has stopped. While all partitions of the source are

@@ -74,7 +74,8 @@ type EventTime struct {
 	// LatenessUnset says that the pipeline states no lateness, so nobody has agreed to lose a late record. Lateness is
 	// then zero. It changes no committed result, and is not part of the plan text.
 	LatenessUnset bool
-	// Idle is how long a partition without records holds the watermark back. Zero means DefaultIdle.
+	// Idle is how long a partition without records holds the watermark back. Zero means DefaultIdle, and that the
+	// user has not agreed to lose records to idleness: see AcceptsIdleness.
 	Idle time.Duration
 	// Advances makes the watermark rise with batch time while all partitions are idle.
 	Advances bool
@@ -84,6 +85,9 @@ type EventTime struct {
 	// Zone is set if the event times are local times, which are held as if they were in UTC.
 	Zone *time.Location
 }
+
+// AcceptsIdleness reports whether the user has said that event time may move on without the source while it is silent.
+func (e *EventTime) AcceptsIdleness() bool { return e.Idle > 0 || e.Advances }
 
 // Defaults of EventTime.
 const (

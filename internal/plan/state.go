@@ -31,6 +31,8 @@ type State struct {
 	// LookedUp are the TimeSources that reach the state only through the tables of as-of lookups. They hold its clock
 	// back, but do not raise its idle sources.
 	LookedUp []int
+	// JoinSides has the IDs of the sources of each side, if the state is that of a join by time of append-only streams.
+	JoinSides [2][]string
 	// AsOf is nil unless the state holds the versions of a table or the rows of an as-of lookup.
 	AsOf *AsOf
 	// FollowsClock says that the operator's results must be those for the present time. A run is then not caught up while

@@ -134,6 +134,9 @@ var (
 	BeforeHistory = phrase.Of("to keep older versions from now on, raise the table's %s", phrase.Option("history").InGo("History"))
 	// Future is the remedy for rows whose event time is too far ahead of the clock.
 	Future = phrase.Of("if such times are right, raise %s", timeOption("future", "engine.FutureBound"))
+	// SilentSide is the remedy for a join that waits for a source without new records.
+	SilentSide = phrase.Of("to go on without it while it is silent, set %s; records that it delivers afterwards may be late",
+		timeOption("idle", "engine.IdleAfter"))
 	// FutureStall is the remedy for a watermark that stands still because all new rows are too far ahead of the clock.
 	FutureStall = phrase.Of("correct the event times or their time zone; if they are right, set %s to how far ahead they can be",
 		timeOption("future", "engine.FutureBound"))

@@ -39,7 +39,8 @@ func sourceField() *setting.Field {
 				},
 				{
 					Name: "idle", Kind: setting.Duration, Default: "1m",
-					Doc: "A partition that has had no new record for this long no longer holds back the watermark.",
+					Doc: "A partition that has had no new record for this long no longer holds back the watermark. " +
+						"A join by time waits for a source whose partitions are all idle, unless this is set.",
 				},
 				{
 					Name: "on_idle", Kind: setting.Enum, Enum: []string{"wait", "advance"}, Default: "wait",
@@ -145,6 +146,9 @@ func (b *reader) source(name string, n *setting.Node) *Source {
 			if v := t.Get(o.name); v != nil {
 				*o.to = v.Duration
 			}
+		}
+		if t.Get("idle") != nil {
+			s.Time.Idle = cmp.Or(s.Time.Idle, plan.DefaultIdle)
 		}
 		if t.Get("future") != nil {
 			s.Time.Future = cmp.Or(s.Time.Future, plan.DefaultFuture)

@@ -29,7 +29,11 @@ func InstallJoin(e *plan.Exchange, x *stages.Operator, rows state.Schema, newCon
 		var d rel.Deriver
 		isRecordTime := func(column rel.ColumnID) bool { return d.IsRecordTime(j, column) }
 		interval.ConditionCanFail = j.Condition != nil && !cannotFail(j.Condition, isRecordTime)
-		completeJoin(join.InstallInterval(e, rows, interval), x, plan.FitUnusable)
+		own := join.InstallInterval(e, rows, interval)
+		for _, entry := range x.Entries {
+			own.JoinSides[entry.Input.Side] = append(own.JoinSides[entry.Input.Side], entry.Rows.Sources...)
+		}
+		completeJoin(own, x, plan.FitUnusable)
 		return
 	}
 	op := join.Unbounded{

@@ -87,6 +87,8 @@ func (w *Wait) awaited(p *plan.Plan) phrase.Phrase {
 		return phrase.Plain("the clock")
 	case w.Cause == Clock:
 		return phrase.Of("the clock, which advances the watermark of %s while that is idle", source)
+	case w.HoldsJoin:
+		return phrase.Of("a later record in %s, which is idle but is a side of a join (%s)", source, remedy.SilentSide)
 	case w.Cause == Record:
 		return phrase.Of("a later record in %s, which is idle", source)
 	case w.HeldBy.Source == "":

@@ -57,6 +57,8 @@ type Wait struct {
 	// has a partition.
 	HeldBy    batch.Partition
 	Watermark time.Time // of that source; zero if it has none
+	// HoldsJoin says that this source is idle, and does not follow the others because a join waits for it.
+	HoldsJoin bool
 	// Err says why the operator's timers could not be read.
 	Err error
 	// Message says all this in one line.
@@ -158,6 +160,7 @@ func (w *Wait) findCause(p *plan.Plan, st *plan.State, sources []watermark.Sourc
 	}
 	w.HeldBy = batch.Partition{Source: awaited.Source}
 	w.Cause = Record
+	w.HoldsJoin = holdsJoin(p, awaited, sources)
 	if advances(p, awaited) {
 		w.Cause = Clock
 	}
@@ -167,8 +170,9 @@ func (w *Wait) findCause(p *plan.Plan, st *plan.State, sources []watermark.Sourc
 // sources that have not reached the result, and is not empty.
 func awaitedOf(p *plan.Plan, st *plan.State, behind, sources []watermark.SourceTime) watermark.SourceTime {
 	isIdle := func(s watermark.SourceTime) bool { return s.Idle }
-	if active := without(behind, isIdle); len(active) > 0 { // idle sources follow the others
-		return earliest(active)
+	follows := func(s watermark.SourceTime) bool { return s.Idle && !holdsJoin(p, s, sources) }
+	if leaders := without(behind, follows); len(leaders) > 0 {
+		return earliest(leaders)
 	}
 	// An idle table follows its readers, but they do not follow it.
 	candidates := without(behind, func(s watermark.SourceTime) bool { return isAmong(p, st.LookedUp, s) })
@@ -186,6 +190,15 @@ func awaitedOf(p *plan.Plan, st *plan.State, behind, sources []watermark.SourceT
 		return earliest(stuck)
 	}
 	return earliest(candidates)
+}
+
+// holdsJoin reports whether a join waits for a source although that is idle.
+func holdsJoin(p *plan.Plan, s watermark.SourceTime, all []watermark.SourceTime) bool {
+	isIdle := func(i int) bool {
+		return slices.ContainsFunc(all, func(s watermark.SourceTime) bool { return s.Idle && s.Source == p.Sources[i].ID })
+	}
+	source := slices.IndexFunc(p.Sources, func(src *plan.Source) bool { return src.ID == s.Source })
+	return watermark.HoldsJoin(p, source, isIdle)
 }
 
 // advances reports whether the clock raises the watermark of a source while that is idle.

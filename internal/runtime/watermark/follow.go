@@ -10,27 +10,28 @@ import (
 
 // Follow raises the watermarks of idle sources, so that they hold back neither a state that has several sources nor an
 // as-of lookup. Simply ignoring idle sources would not work: the state's watermark could fall when they resume, and
-// could overtake the windows that feed the state.
+// could overtake the windows that feed the state. A source that a join waits for is not raised.
 func (t *Times) Follow(p *plan.Plan, idle []bool) {
 	if !slices.Contains(idle, true) {
 		return
 	}
-	t.followPeers(p, idle)
-	t.followReaders(p, idle)
+	ceilings := t.ceilings(p)
+	t.followPeers(p, idle, ceilings)
+	t.followReaders(p, idle, ceilings)
 }
 
 // Advances reports whether the watermark of a source rises with batch time while it is idle.
 func Advances(s *plan.Source) bool { return s.Time != nil && s.Time.Advances }
 
 // followPeers raises the idle sources of each state to the lead of their peers.
-func (t *Times) followPeers(p *plan.Plan, idle []bool) {
+func (t *Times) followPeers(p *plan.Plan, idle []bool, ceilings []int64) {
 	limits := t.ownMarks(p)
 	for raised := true; raised; {
 		raised = false
 		for _, e := range p.Exchanges {
 			if st := e.OwnState(); st != nil && len(st.TimeSources) > 1 {
 				peers := peersIn(st)
-				raised = t.lift(peers, t.lead(peers, idle, limits)) || raised
+				raised = t.lift(peers, t.lead(peers, idle, limits), ceilings) || raised
 			}
 		}
 	}
@@ -46,13 +47,13 @@ func peersIn(st *plan.State) []int {
 }
 
 // followReaders raises each table whose sources are all idle to the lead of each stream that looks it up.
-func (t *Times) followReaders(p *plan.Plan, idle []bool) {
+func (t *Times) followReaders(p *plan.Plan, idle []bool, ceilings []int64) {
 	isActive := func(source int) bool { return !idle[source] }
 	for raised := true; raised; {
 		raised = false
 		for _, e := range p.Exchanges {
 			if st := e.OwnState(); st != nil && st.AsOf != nil && !slices.ContainsFunc(st.AsOf.Table, isActive) {
-				raised = t.lift(st.AsOf.Table, t.lead(st.AsOf.Readers, idle, nil)) || raised
+				raised = t.lift(st.AsOf.Table, t.lead(st.AsOf.Readers, idle, nil), ceilings) || raised
 			}
 		}
 	}
@@ -78,12 +79,19 @@ func (t *Times) ownMarks(p *plan.Plan) map[int]int64 {
 		}
 	}
 	for i := range own { // order: the sources are independent
-		src := p.Sources[i]
-		if at, _ := t.Parts.Highest(src.ID); at != txstate.NoTime {
-			own[i] = at - int64(src.Time.Lateness)
-		}
+		own[i] = t.ownMark(p, i)
 	}
 	return own
+}
+
+// ownMark returns the highest watermark that a source's own records allow, or txstate.NoTime.
+func (t *Times) ownMark(p *plan.Plan, source int) int64 {
+	src := p.Sources[source]
+	at, _ := t.Parts.Highest(src.ID)
+	if at == txstate.NoTime {
+		return at
+	}
+	return at - int64(src.Time.Lateness)
 }
 
 // lead returns the lowest watermark of the active sources, or the highest if all are idle. A source in limits counts
@@ -103,11 +111,11 @@ func (t *Times) lead(sources []int, idle []bool, limits map[int]int64) int64 {
 	return min(least, most)
 }
 
-// lift raises the watermarks of the sources to a time, and reports whether any was lower.
-func (t *Times) lift(sources []int, to int64) (raised bool) {
+// lift raises the watermarks of the sources to a time or to their ceilings, and reports whether any has risen.
+func (t *Times) lift(sources []int, to int64, ceilings []int64) (raised bool) {
 	for _, i := range sources {
-		if t.Marks[i] < to {
-			t.Marks[i] = to
+		if mark := min(to, ceilings[i]); t.Marks[i] < mark {
+			t.Marks[i] = mark
 			raised = true
 		}
 	}

@@ -129,6 +129,11 @@ func (p *Progress) cause(source int, s stall) phrase.Phrase {
 			p.Plan.NamePartition(p.Times.Holder(src.ID, p.Idle)), plan.Duration(cmp.Or(src.Time.Idle, plan.DefaultIdle)),
 			idleOption)
 	}
+	isBehind := func(i int) bool { return p.Times.ownMark(p.Plan, i) < s.until }
+	hasReached := func(mark int64) bool { return mark >= s.until }
+	if HoldsJoin(p.Plan, source, isBehind) && slices.ContainsFunc(p.Times.Marks, hasReached) {
+		return phrase.Of("a join waits for it to reach %s (%s)", plan.TimeText(s.until), remedy.SilentSide)
+	}
 	if s.isFuture {
 		return phrase.Of("all that waits is from future rows, which do not raise it (%s)", remedy.FutureStall)
 	}

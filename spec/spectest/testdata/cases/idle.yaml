@@ -1,7 +1,7 @@
 pipeline: idle
 sources:
   a: {file: {paths: [a.jsonl]}, decode: json, types: {k: string, at: timestamp}, time: {field: at, lateness: 0s}}
-  b: {file: {paths: [b.jsonl]}, decode: json, types: {k: string, at: timestamp}, time: {field: at, lateness: 0s}}
+  b: {file: {paths: [b.jsonl]}, decode: json, types: {k: string, at: timestamp}, time: {field: at, lateness: 0s, idle: 1m}}
 streams:
   alone: {from: a, steps: [{join: {with: b, kind: anti, on: {k: k}, within: 10m}}, {group_by: [k]}, {aggregate: {n: count()}}]}
   hourly: {from: [a, b], steps: [{window: {tumbling: 1h}}, {group_by: [k]}, {aggregate: {n: count()}}]}

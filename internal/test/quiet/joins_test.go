@@ -1,0 +1,94 @@
+package quiet
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/tridentd/tridentd/engine"
+)
+
+const unpaid = "SELECT k FROM a WHERE NOT EXISTS " +
+	"(SELECT FROM b WHERE b.k = a.k AND b.at BETWEEN a.at AND a.at + interval '30 minutes');"
+
+// withSilentB runs a job twice. Before the second run, b is silent for two minutes, while a advances by two hours.
+func (j *job) withSilentB() *job {
+	j.add("a", "1,1999-12-20T09:00:00Z", "2,1999-12-20T09:00:10Z")
+	j.add("b", "1,1999-12-20T09:00:05Z")
+	j.run()
+	time.Sleep(2 * time.Minute)
+	j.add("a", "3,1999-12-20T11:00:00Z")
+	j.run()
+	return j
+}
+
+func twoStreams(query string) string {
+	return fileTable("a", "timestamptz", "") + fileTable("b", "timestamptz", "") + toFiles + query
+}
+
+func (j *job) setOnB(option string) {
+	j.text = strings.Replace(j.text, "'b.csv'", "'b.csv', "+option, 1)
+}
+
+func TestAJoinWaitsForASilentStream(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j := newJob(t, twoStreams(unpaid)).withSilentB()
+		expect(t, "unpaid orders during the pause", j.output(), 0)
+		j.add("b", "2,1999-12-20T09:00:20Z", "3,1999-12-20T11:00:00Z")
+		j.run()
+		expect(t, "unpaid orders", j.output(), 0)
+	})
+}
+
+func TestRemedyForAJoinThatWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j := newJob(t, twoStreams(unpaid)).withSilentB()
+		expectText(t, "status", j.waiting(), "a later record in table b, which is idle but is a side of a join")
+		expectText(t, "status", j.waiting(), "set the table's option idle")
+		j.setOnB("idle = '1m'")
+		j.add("a", "4,1999-12-20T11:00:01Z")
+		j.run()
+		expect(t, "unpaid orders", j.output(), 1)
+	})
+}
+
+// The payments come by card or in cash, and those in cash stay silent.
+func TestAJoinWaitsOnlyForAWholeSide(t *testing.T) {
+	for name, c := range map[string]struct {
+		options    []engine.TimeOption
+		cardsPause bool
+		want       []string
+	}{
+		"one source is silent": {want: []string{"a"}},
+		"both are":             {cardsPause: true},
+		"both are, with idle":  {options: []engine.TimeOption{engine.IdleAfter(time.Minute)}, cardsPause: true, want: []string{"a"}},
+		"both advance":         {options: []engine.TimeOption{engine.AdvanceWhenIdle()}, cardsPause: true, want: []string{"a"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var orders, cards, cash topic
+				var out alerts
+				s := newService(t, func() *engine.Pipeline {
+					p := engine.New("test")
+					payments := engine.Merge(
+						cards.stream(p, "cards").EventTime(timeOf, 0, c.options...),
+						cash.stream(p, "cash").EventTime(timeOf, 0, c.options...))
+					notPaid := engine.AntiJoin(orders.stream(p, "orders").EventTime(timeOf, 0), payments, time.Minute, deviceOf, deviceOf)
+					engine.To(engine.Map(notPaid, deviceOf), "alerts", &out)
+					return p
+				})
+				orders.send(0, "a", time.Now())
+				cards.send(0, "other", time.Now())
+				time.Sleep(5 * time.Minute)
+				orders.send(0, "b", time.Now())
+				if !c.cardsPause {
+					cards.send(0, "b", time.Now())
+				}
+				time.Sleep(time.Second)
+				expect(t, "unpaid orders", out.devices(t), c.want)
+				s.verify()
+			})
+		})
+	}
+}
