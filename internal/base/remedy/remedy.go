@@ -148,6 +148,12 @@ func SetLateness(source, delay string) phrase.Phrase {
 		phrase.Source(source), timeOption("lateness", "the lateness of EventTime"), delay)
 }
 
+// SetIdle is the remedy for a record that is late because event time has moved on while its source was silent.
+func SetIdle(source string) phrase.Phrase {
+	return phrase.Of("event time has moved on while %s was silent: set %s to longer than it can pause, which accepts the "+
+		"loss of records that come later still, such as this one", phrase.Source(source), timeOption("idle", "engine.IdleAfter"))
+}
+
 // timeOption names a setting of a source's event time.
 func timeOption(name, inGo string) phrase.Phrase {
 	return phrase.ByLanguage{SQL: "the table's option " + name, YAML: "the source's time." + name, Go: inGo}

@@ -232,7 +232,7 @@ func (x *Executor) process(ctx context.Context, f *flight) error {
 	if err := x.checkFailingSinks(res); err != nil {
 		return err
 	}
-	if err := x.checkLate(f, res); err != nil {
+	if err := x.checkLate(f, before.Times, res); err != nil {
 		return err
 	}
 	if err := x.checkRejected(f, res); err != nil {

@@ -10,18 +10,30 @@ import (
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/watermark"
 )
 
 // Operators reject late rows in the same way under all settings. This file decides whether the user has agreed to that.
 // If not, the row is a bad record, and stops its batch under the policy Stop.
 
 // lateRemedy returns the advice for a late row of a source with event time, or nil if the pipeline's settings accept
-// the loss of that row.
-func lateRemedy(src *plan.Source, row *plan.Rejected) phrase.Phrase {
-	if src.Time.LatenessUnset {
-		return remedy.SetLateness(src.ID, plan.Duration(wholeSeconds(row.Delay)))
+// the loss of that row. before has the watermarks that the row was late for.
+func (x *Executor) lateRemedy(f *flight, before *watermark.Times, src *plan.Source, row *plan.Rejected) phrase.Phrase {
+	isLateByIdleness := !src.Time.AcceptsIdleness() && row.Delay <= before.Followed(x.plan, x.program.SourceAt[src.ID])
+	if !src.Time.LatenessUnset {
+		if isLateByIdleness {
+			return remedy.SetIdle(src.ID)
+		}
+		return nil
 	}
-	return nil
+	setLateness := remedy.SetLateness(src.ID, plan.Duration(wholeSeconds(row.Delay)))
+	switch {
+	case isLateByIdleness: // a rebuild would repeat the idleness that the ledger records
+		return phrase.Of("%s; also %s", remedy.SetIdle(src.ID), setLateness)
+	case f.fixed:
+		return setLateness
+	}
+	return phrase.Of("%s; %s", setLateness, remedy.CountLate)
 }
 
 // wholeSeconds rounds a delay up, unless that would overflow.
@@ -31,7 +43,7 @@ func wholeSeconds(d time.Duration) time.Duration {
 
 // checkLate fails a batch with a late row that is a bad record. It reports the row with the longest delay, so that the
 // remedy covers the others. Replays and fills may repeat a loss that the ledger already has.
-func (x *Executor) checkLate(f *flight, res *compute.Result) error {
+func (x *Executor) checkLate(f *flight, before *watermark.Times, res *compute.Result) error {
 	if res.Counts.Late <= f.knownLate {
 		return nil
 	}
@@ -42,7 +54,7 @@ func (x *Executor) checkLate(f *flight, res *compute.Result) error {
 			if row.Delay <= longest {
 				continue
 			}
-			if err := x.lateError(f, res, i, row); err != nil {
+			if err := x.lateError(f, before, res, i, row); err != nil {
 				failure = err
 				longest = row.Delay
 			}
@@ -52,7 +64,7 @@ func (x *Executor) checkLate(f *flight, res *compute.Result) error {
 }
 
 // lateError returns the error for a late row of the given task, or nil if the row may be rejected.
-func (x *Executor) lateError(f *flight, res *compute.Result, task int, row *plan.Rejected) error {
+func (x *Executor) lateError(f *flight, before *watermark.Times, res *compute.Result, task int, row *plan.Rejected) error {
 	origin := row.From
 	if task < len(res.Job.Ranges) {
 		origin = &plan.Origin{Partition: res.Tasks[task].Partition, Offset: row.Offset}
@@ -61,12 +73,9 @@ func (x *Executor) lateError(f *flight, res *compute.Result, task int, row *plan
 		if src.OnBad != plan.Stop {
 			continue
 		}
-		advice := lateRemedy(src, row)
+		advice := x.lateRemedy(f, before, src, row)
 		if advice == nil {
 			continue
-		}
-		if !f.fixed {
-			advice = phrase.Of("%s; %s", advice, remedy.CountLate)
 		}
 		cause := errors.New("the record is " + plan.Duration(row.Delay) + " late: " + row.Cause)
 		err := phrase.NewError(batch.Permanent, batch.CodeBadRecord, row.Step, cause, advice)

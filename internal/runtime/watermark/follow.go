@@ -3,6 +3,7 @@ package watermark
 import (
 	"math"
 	"slices"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
@@ -18,6 +19,25 @@ func (t *Times) Follow(p *plan.Plan, idle []bool) {
 	ceilings := t.ceilings(p)
 	t.followPeers(p, idle, ceilings)
 	t.followReaders(p, idle, ceilings)
+}
+
+// Followed returns by how much a source's watermark is past what its own records allow, if it has followed a peer while
+// it was idle. Otherwise it returns 0.
+//
+// The watermark must have passed the source's latest record, because an edit that raises the lateness leaves it too far
+// as well. It must not have passed those of all peers, which only a drain does.
+func (t *Times) Followed(p *plan.Plan, source int) time.Duration {
+	mark := t.Marks[source]
+	if mark <= t.latestOf(p, []int{source}) {
+		return 0
+	}
+	for _, e := range p.Exchanges {
+		st := e.OwnState()
+		if st != nil && slices.Contains(peersIn(st), source) && mark <= t.latestOf(p, peersIn(st)) {
+			return plan.Watermark(mark).Delay(t.ownMark(p, source))
+		}
+	}
+	return 0
 }
 
 // Advances reports whether the watermark of a source rises with batch time while it is idle.

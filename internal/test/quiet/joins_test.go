@@ -1,25 +1,30 @@
 package quiet
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/test/aged"
+	"github.com/tridentd/tridentd/txstate"
 )
 
 const unpaid = "SELECT k FROM a WHERE NOT EXISTS " +
 	"(SELECT FROM b WHERE b.k = a.k AND b.at BETWEEN a.at AND a.at + interval '30 minutes');"
 
-// withSilentB runs a job twice. Before the second run, b is silent for two minutes, while a advances by two hours.
+// withSilentB runs a job for a while. After two minutes in which b has been silent, a advances by two hours.
 func (j *job) withSilentB() *job {
 	j.add("a", "1,1999-12-20T09:00:00Z", "2,1999-12-20T09:00:10Z")
 	j.add("b", "1,1999-12-20T09:00:05Z")
-	j.run()
-	time.Sleep(2 * time.Minute)
-	j.add("a", "3,1999-12-20T11:00:00Z")
-	j.run()
+	j.serve(func() {
+		time.Sleep(2 * time.Minute)
+		j.add("a", "3,1999-12-20T11:00:00Z")
+		time.Sleep(30 * time.Second)
+	})
 	return j
 }
 
@@ -47,8 +52,7 @@ func TestRemedyForAJoinThatWaits(t *testing.T) {
 		expectText(t, "status", j.waiting(), "a later record in table b, which is idle but is a side of a join")
 		expectText(t, "status", j.waiting(), "set the table's option idle")
 		j.setOnB("idle = '1m'")
-		j.add("a", "4,1999-12-20T11:00:01Z")
-		j.run()
+		j.serve(func() { time.Sleep(2 * time.Minute) })
 		expect(t, "unpaid orders", j.output(), 1)
 	})
 }
@@ -89,6 +93,51 @@ func TestAJoinWaitsOnlyForAWholeSide(t *testing.T) {
 				expect(t, "unpaid orders", out.devices(t), c.want)
 				s.verify()
 			})
+		})
+	}
+}
+
+const hoursOfBoth = "SELECT window_start, count(*) AS n FROM (SELECT at FROM a UNION ALL SELECT at FROM b) u, " +
+	"tumble(at, interval '1 hour') GROUP BY 1;"
+
+func TestRemedyForARecordThatIdlenessHasMadeLate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j := newJob(t, twoStreams(hoursOfBoth)).withSilentB()
+		expect(t, "hours during the pause", j.output(), 1)
+		j.add("b", "2,1999-12-20T09:00:20Z")
+		err := j.try(false)
+		stop, stopped := errors.AsType[*batch.Error](err)
+		if !stopped || stop.Code != batch.CodeBadRecord {
+			t.Fatalf("the run has ended with %v", err)
+		}
+		expectText(t, "remedy", stop.Remedy, "set the table's option idle")
+		j.setOnB("idle = '1h'")
+		j.run()
+		expect(t, "rejected rows", j.rowsOf("_rejected"), 1)
+	})
+}
+
+func TestARecordBeyondTheLatenessOfAnIdleSourceIsRejected(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j := newJob(t, twoStreams(hoursOfBoth)).withSilentB()
+		j.add("b", "2,1999-12-20T08:00:00Z")
+		j.run()
+		expect(t, "rejected rows", j.rowsOf("_rejected"), 1)
+	})
+}
+
+func TestAnUpgradeFindsTheMatchesThatIdlenessHasCost(t *testing.T) {
+	for option, want := range map[string]int{"": 0, ", idle = '1m'": 1} {
+		synctest.Test(t, func(t *testing.T) {
+			const view = "CREATE MATERIALIZED VIEW unpaid AS "
+			j := newJob(t, fileTable("a", "timestamptz", "")+fileTable("b", "timestamptz", ", idle = '1m'")+view+unpaid).withSilentB()
+			j.add("b", "2,1999-12-20T09:00:20Z", "3,1999-12-20T11:00:00Z")
+			j.run()
+			aged.Store(t, j.target().Dir, "p", txstate.Semantics9, nil)
+
+			j.text = strings.Replace(j.text, ", idle = '1m'", option, 1)
+			j.run()
+			expect(t, "unpaid orders", j.rowsOf("unpaid"), want)
 		})
 	}
 }
