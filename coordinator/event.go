@@ -57,6 +57,7 @@ type Planned struct {
 	HeldClocks []batch.HeldClock
 
 	HeldWatermarks []batch.HeldWatermark
+	ReadThrough    int64
 }
 
 // Processed answers Process.

@@ -226,6 +226,7 @@ func (m *Machine) planned(ev Planned) {
 		s.batch.Advanced = ev.Advanced
 		s.batch.HeldClocks = ev.HeldClocks
 		s.batch.HeldWatermarks = ev.HeldWatermarks
+		s.batch.ReadThrough = ev.ReadThrough
 	}
 	s.phase = PhaseProcessing
 	m.ready = true // the sources may have more data than this batch took
@@ -405,6 +406,7 @@ func (m *Machine) begin(now time.Time, wake *time.Time) {
 		b.Advanced = nil
 		b.HeldClocks = nil
 		b.HeldWatermarks = nil
+		b.ReadThrough = 0
 	}
 	m.emit(Begin{Batch: b, Recorded: s.fixed, Plan: m.plan})
 }

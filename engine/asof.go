@@ -46,6 +46,9 @@ func (t Table[K, V]) History(keep time.Duration) Table[K, V] {
 	if s.captured != nil {
 		ignoreSnapshots(s.sources)
 	}
+	if s.stamps != nil {
+		s.stamps.HasHistory = true
+	}
 	versions := asof.InstallHistory(s.exchange, keep, s.captured != nil)
 	versions.AsOf = &plan.AsOf{Keep: keep}
 	s.history, t.p.timed[versions] = keep, s.sources

@@ -63,7 +63,8 @@ func (p *Pipeline) keyedSchema(name string) *state.Schema {
 	if i := slices.IndexFunc(p.persists, func(q *plan.Persist) bool { return q.Schema.Name == name }); i >= 0 {
 		return &p.persists[i].Schema
 	}
-	i := slices.IndexFunc(p.exchanges, func(e *plan.Exchange) bool { return e.Deletable != nil && e.Deletable.State == name })
+	holdsRows := func(e *plan.Exchange) bool { return e.Deletable != nil && e.Deletable.State == name && !e.Helper }
+	i := slices.IndexFunc(p.exchanges, holdsRows)
 	isCaptured := p.roles().Is(plan.RoleMoves.Of(name), plan.RoleMoves) // it also stores rows that are between two keys
 	if i < 0 || isCaptured {
 		return nil

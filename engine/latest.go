@@ -10,15 +10,18 @@ import (
 	"github.com/tridentd/tridentd/internal/op/asof"
 	"github.com/tridentd/tridentd/internal/op/cdc"
 	"github.com/tridentd/tridentd/internal/op/custom"
+	"github.com/tridentd/tridentd/internal/op/stamps"
 	"github.com/tridentd/tridentd/internal/op/ttl"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/roworder"
 	"github.com/tridentd/tridentd/state"
 )
 
-// Latest turns a stream into a table: it keeps the last value of each key in a state called name. Values are ordered by
-// source id, topic, partition and offset. All values of a key should be in one partition, so that this is the order in
-// which they were written. Values are stored as by [PartitionPersist]: a struct's fields are the columns.
+// Latest turns a stream into a table: it keeps the last value of each key in a state called name. Within a partition,
+// that is the value with the highest offset. Between the partitions of a Kafka topic, it is the one whose record has the
+// later timestamp, unless the records are change events or the values have passed another stage, such as a lookup. All
+// other values are ordered by batch, source id, topic and partition. Values are stored as by [PartitionPersist]: a
+// struct's fields are the columns.
 //
 // [Lookup] reads the table, and [FromTable] follows its changes. See [LatestEntries] for a table from which keys are
 // removed.
@@ -99,11 +102,9 @@ func latestOf[K comparable, V, T any](s Stream[T], name string, key func(T) K, p
 	x := plan.Table(name, state.Schema{Name: name, Kind: "rows", Key: keys.Columns(), Values: rows.Columns()})
 	x.Deletable = &plan.Deletable{State: name}
 	x.KeyColumns = keys.Columns()
-	if source := runsInSource(s.flow); source != nil {
-		x.LatestOf = source.ID
-	}
 	t.moving = x.OwnState()
 	t.rows = &stateRows{p: p, name: name, exchange: x, sources: s.sources, timed: s.timed, trail: s.trail}
+	t.rows.stamps = p.addStamps(s.flow, name)
 	index := len(p.exchanges)
 	p.exchanges = append(p.exchanges, x)
 	p.define(s.trail, name, "latest")
@@ -115,6 +116,7 @@ func latestOf[K comparable, V, T any](s Stream[T], name string, key func(T) K, p
 		rows := rows.For(t.rows.use())
 		l := &lastRows[K, V, T]{step: "latest " + name, index: index, keys: keys, rows: rows, key: key, pick: pick, careful: b.careful, timed: timedDeltas(x)}
 		l.slots = map[string]int{}
+		l.stamped = t.rows.stamps != nil
 		if t.rows.history > 0 {
 			l.history = x
 		}
@@ -125,14 +127,6 @@ func latestOf[K comparable, V, T any](s Stream[T], name string, key func(T) K, p
 		return l.add
 	})
 	return t
-}
-
-// runsInSource returns the source whose tasks produce all values of the stream, or nil if there is none.
-func runsInSource(s *flow) *plan.Source {
-	if len(s.sources) == 1 && len(s.at) == 1 && s.at[0] == &s.sources[0].plan.Parallel {
-		return s.sources[0].plan
-	}
-	return nil
 }
 
 // needsLatest records the error that an operation needs a table of Latest. It does nothing if the table's declaration
@@ -158,6 +152,10 @@ type lastRows[K comparable, V, T any] struct {
 	late    asof.LateVersions
 	expires bool // the table has a TTL
 
+	stamped    bool          // the deltas go to the exchange before the table: see package stamps
+	origin     stamps.Origin // set if stamped is
+	timestamps []int64       // by slot: the greatest timestamp of the key's records
+
 	timed    bool      // each delta begins with an event time
 	latest   ttl.Times // by slot: the event times, if timed is set
 	slots    map[string]int
@@ -179,6 +177,7 @@ func (l *lastRows[K, V, T]) relieve(rc *rec) {
 		l.names = nil
 		l.deltas = nil
 		l.latest = nil
+		l.timestamps = nil
 		l.bytes = 0
 	}
 }
@@ -191,6 +190,10 @@ func (l *lastRows[K, V, T]) begin(rc *rec) {
 	l.names = l.names[:0]
 	l.deltas = l.deltas[:0]
 	l.latest = l.latest[:0]
+	l.timestamps = l.timestamps[:0]
+	if l.stamped {
+		l.origin = stamps.OriginOf(rc.tc.Partition)
+	}
 }
 
 func (l *lastRows[K, V, T]) add(rc *rec, v T) {
@@ -222,15 +225,16 @@ func (l *lastRows[K, V, T]) add(rc *rec, v T) {
 		if mark := rc.tc.Watermark(l.history.OwnState().TimeSources); mark.Passed(rc.time) && rc.canBeLate() {
 			rc.tc.Warn(l.late.Warning(rc.tc.Speller, l.history.Name, rc.time, mark))
 		}
-		l.version = append(ttl.AppendTimed(l.version[:0], rc.time), l.db...)
-		if err := rc.send(l.index, l.kbuf, l.version); err != nil {
-			rc.fail(tooLarge(l.step, err))
+		l.version = l.appendHead(l.version[:0], rc.timestamp(), l.db)
+		l.version = append(ttl.AppendTimed(l.version, rc.time), l.db...)
+		if err := l.put(rc, l.kbuf, l.version); err != nil {
+			rc.fail(err)
 		}
 		return
 	}
 	if rc.order.sortsFor(l.index) {
 		l.version = append(l.version[:0], l.db...) // send overwrites l.db
-		rc.fail(l.send(rc, l.kbuf, rc.time, l.version))
+		rc.fail(l.send(rc, l.kbuf, rc.time, rc.timestamp(), l.version))
 		return
 	}
 	slot, ok := l.slots[string(l.kbuf)]
@@ -244,7 +248,9 @@ func (l *lastRows[K, V, T]) add(rc *rec, v T) {
 			l.deltas = append(l.deltas, nil)
 		}
 		l.names[slot] = append(l.names[slot][:0], l.kbuf...)
+		l.timestamps = append(l.timestamps, 0)
 	}
+	l.timestamps[slot] = max(l.timestamps[slot], rc.timestamp())
 	if l.timed {
 		l.latest.Note(slot, rc.time)
 	}
@@ -266,21 +272,56 @@ func (l *lastRows[K, V, T]) flush(rc *rec, spills bool) {
 		if l.timed {
 			at = l.latest[i].Last
 		}
+		var err error
 		if spills {
-			l.spilled.Add(rc.tc.Space, key, at, l.deltas[i])
-		} else if err := l.send(rc, key, at, l.deltas[i]); err != nil {
+			err = l.spill(rc, key, at, l.timestamps[i], l.deltas[i])
+		} else {
+			err = l.send(rc, key, at, l.timestamps[i], l.deltas[i])
+		}
+		if err != nil {
 			rc.fail(err)
 			return
 		}
 	}
 }
 
-func (l *lastRows[K, V, T]) send(rc *rec, key []byte, at int64, delta []byte) error {
-	if l.timed {
-		l.db = append(ttl.AppendTimed(l.db[:0], at), delta...)
-		delta = l.db
+// spill moves a row to disk. Its timestamp is sent at once, because a later row of the key may have an earlier one.
+func (l *lastRows[K, V, T]) spill(rc *rec, key []byte, at, timestamp int64, delta []byte) error {
+	l.spilled.Add(rc.tc.Space, key, at, delta)
+	if !l.stamped {
+		return nil
 	}
-	if err := rc.send(l.index, key, delta); err != nil {
+	l.db = stamps.AppendHead(l.db[:0], l.origin, timestamp, stamps.Announces)
+	return l.put(rc, key, l.db)
+}
+
+func (l *lastRows[K, V, T]) send(rc *rec, key []byte, at, timestamp int64, delta []byte) error {
+	if !l.stamped && !l.timed {
+		return l.put(rc, key, delta)
+	}
+	l.db = l.appendHead(l.db[:0], timestamp, delta)
+	if l.timed {
+		l.db = ttl.AppendTimed(l.db, at)
+	}
+	l.db = append(l.db, delta...)
+	return l.put(rc, key, l.db)
+}
+
+// appendHead appends the stamp for a delta of plan.Table, if the table has stamps.
+func (l *lastRows[K, V, T]) appendHead(dst []byte, timestamp int64, delta []byte) []byte {
+	if !l.stamped {
+		return dst
+	}
+	return stamps.AppendHead(dst, l.origin, timestamp, stamps.EffectOf(delta))
+}
+
+// put adds a complete delta to the table's first exchange.
+func (l *lastRows[K, V, T]) put(rc *rec, key, delta []byte) error {
+	to := l.index
+	if l.stamped {
+		to--
+	}
+	if err := rc.send(to, key, delta); err != nil {
 		return tooLarge(l.step, err)
 	}
 	return nil
@@ -291,7 +332,7 @@ func (l *lastRows[K, V, T]) end(rc *rec) {
 	if l.spilled.Empty() {
 		return
 	}
-	send := func(key []byte, at int64, delta []byte) error { return l.send(rc, key, at, delta) }
+	send := func(key []byte, at int64, delta []byte) error { return l.send(rc, key, at, 0, delta) }
 	if err := l.spilled.Send(send); err != nil {
 		rc.fail(err)
 	}

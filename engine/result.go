@@ -8,6 +8,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/keyedwindow"
+	"github.com/tridentd/tridentd/internal/op/stamps"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -32,6 +33,7 @@ type stateRows struct {
 	keyed    *window.Windows // the shape of sessions or count windows; nil for other states
 	expires  func(Expiry)    // sets the TTL of AggregateRows; nil for other states
 	history  time.Duration   // how long a table keeps replaced rows
+	stamps   *stamps.Table   // nil unless it is a table of Latest that reads topics
 	remove   any             // the func(V) bool of Table.Remove; nil for none
 	// neverCloses is true for count windows of changing rows.
 	neverCloses bool

@@ -86,6 +86,9 @@ func (s *stateRows) expireRows(t plan.TTL) {
 		return
 	}
 	d := p.addStep(name, t.String())
+	if s.stamps != nil {
+		s.stamps.TTL = t.After
+	}
 	if c := s.captured; c != nil {
 		c.options.TTL = &t
 		if t.ByEventTime() {

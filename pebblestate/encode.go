@@ -44,6 +44,8 @@ const (
 	schemasVersion = 13
 	// filesVersion adds HeldWatermarks before the checksum. Only entries that need it have it.
 	filesVersion = 14
+	// stampsVersion adds ReadThrough before the checksum. Only entries that need it have it.
+	stampsVersion = 15
 
 	positionVersion = 1
 	staticVersion   = 1
@@ -69,6 +71,8 @@ func readPartition(r *enc.Reader) batch.Partition {
 // versionOf returns the lowest version that has all fields of e, so that earlier releases can read most entries.
 func versionOf(e *txstate.Entry) byte {
 	switch {
+	case e.ReadThrough != 0:
+		return stampsVersion
 	case len(e.HeldWatermarks) > 0:
 		return filesVersion
 	case slices.ContainsFunc(e.Ranges, func(r txstate.RangeEntry) bool { return r.UnknownSchemas != "" }):
@@ -209,6 +213,9 @@ func appendEntry(b []byte, e *txstate.Entry) []byte {
 			return enc.AppendVarint(enc.AppendVarint(enc.AppendString(b, w.Source), w.Time), w.Steps)
 		})
 	}
+	if version >= stampsVersion {
+		b = enc.AppendVarint(b, e.ReadThrough)
+	}
 	return enc.AppendUint64(b, xxhash.Sum64(b[begin:]))
 }
 
@@ -247,9 +254,9 @@ func decodeEntry(b []byte) (txstate.Entry, error) {
 	var e txstate.Entry
 	r := enc.NewReader(b)
 	version := r.Byte()
-	if r.Err() == nil && (version < plainVersion || version > filesVersion) {
+	if r.Err() == nil && (version < plainVersion || version > stampsVersion) {
 		return e, fmt.Errorf("%w: ledger entry of version %d, versions %d to %d are known",
-			enc.ErrMalformed, version, plainVersion, filesVersion)
+			enc.ErrMalformed, version, plainVersion, stampsVersion)
 	}
 	if version >= sinkVersion {
 		end := len(b) - checksumSize
@@ -315,7 +322,7 @@ func decodeEntry(b []byte) (txstate.Entry, error) {
 			return e, fmt.Errorf("%w: a ledger entry of version %d without its count", enc.ErrMalformed, version)
 		}
 	case sinkVersion, deadVersion, entryVersion, correctedVersion, heldVersion, suspendedVersion, keptVersion,
-		clocksVersion, schemasVersion, filesVersion:
+		clocksVersion, schemasVersion, filesVersion, stampsVersion:
 		e.Imported = r.String()
 		e.Migrated = readSlice(r, 1, r.String)
 		e.Counts.Filtered = r.Varint()
@@ -367,6 +374,9 @@ func decodeEntry(b []byte) (txstate.Entry, error) {
 			e.HeldWatermarks = readSlice(r, 3, func() batch.HeldWatermark {
 				return batch.HeldWatermark{Source: r.String(), Time: r.Varint(), Steps: r.Varint()}
 			})
+		}
+		if version >= stampsVersion {
+			e.ReadThrough = r.Varint()
 		}
 	}
 	return e, r.Done()

@@ -224,7 +224,7 @@ func TestPositionRoundTrip(t *testing.T) {
 
 func TestUnknownVersions(t *testing.T) {
 	e := appendEntry(nil, &goldenEntry)
-	e[0] = filesVersion + 1
+	e[0] = stampsVersion + 1
 	p := appendPosition(nil, &goldenPosition)
 	p[0] = positionVersion + 1
 	_, eerr := decodeEntry(e)

@@ -115,6 +115,8 @@ type Entry struct {
 	HeldClocks []batch.HeldClock
 	// HeldWatermarks lists the watermarks that could rise only up to a limit, by source name.
 	HeldWatermarks []batch.HeldWatermark
+	// ReadThrough is batch.Batch.ReadThrough.
+	ReadThrough int64
 	// Watermarks holds the watermark of each source after this batch, by source name. Sources without one are left out.
 	Watermarks []Watermark
 	// Reset marks a manual entry (offsets reset). Its ranges were not processed: they were skipped or will be reread.

@@ -262,6 +262,7 @@ func batchOf(e txstate.Entry) batch.Batch {
 	b := batch.Batch{
 		Txid: e.Txid, Attempt: e.Attempt, Time: e.Time, Seed: e.Seed, Idle: e.Idle, Joined: e.Joined, Drain: e.Drain,
 		Advanced: e.Advanced, HeldClocks: e.HeldClocks, HeldWatermarks: e.HeldWatermarks, Active: e.Active,
+		ReadThrough: e.ReadThrough,
 	}
 	for _, re := range e.Ranges {
 		b.Ranges = append(b.Ranges, re.Range)
@@ -437,6 +438,7 @@ func (r *Runner) begin(a coordinator.Begin) {
 		return coordinator.Planned{
 			ID: id, Plan: a.Plan, OK: ok, Ranges: b.Ranges, Idle: b.Idle, Joined: b.Joined, Drain: b.Drain,
 			Advanced: b.Advanced, HeldClocks: b.HeldClocks, HeldWatermarks: b.HeldWatermarks, Active: b.Active,
+			ReadThrough: b.ReadThrough,
 		}
 	})
 }

@@ -44,9 +44,6 @@ type Exchange struct {
 	Upstream *Upstream
 	// Parallel limits how many shards run at once. Zero means one for each core. No result depends on it.
 	Parallel int
-	// LatestOf names the source if the exchange is that of a table which keeps the last record of each key, and whose
-	// deltas all come from the tasks of that source. It is only for a warning about keys in several partitions.
-	LatestOf string
 	// FormatKey formats an encoded key for error messages. If it is nil, keys are shown in hexadecimal.
 	FormatKey func(key []byte) string
 	// KeyColumns describes the keys that tasks pass to TaskContext.Keys, in the user's names. They lack the columns of the

@@ -43,6 +43,8 @@ type Source struct {
 	// LoadFirst makes the other sources wait until this one has been read up to the end that it had when it was first
 	// opened.
 	LoadFirst bool
+	// Stamped says that the source reads topics for a table that has a StampsState.
+	Stamped bool
 	// Time configures the watermark. It is nil if the source has no event time.
 	Time *EventTime
 	// Parallel limits how many partitions are processed at once. Zero means one for each core. No result depends on it.

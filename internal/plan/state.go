@@ -112,6 +112,8 @@ const (
 	ClockEvent Clock = iota
 	// ClockBatch is processing time: the batch timestamp.
 	ClockBatch
+	// ClockRead is batch.Batch.ReadThrough. It can go back, and its timers start no batch, so they must emit nothing.
+	ClockRead
 )
 
 // Untyped says how a state depends on fields in which one number can occur as several kinds, such as 2 and 2.0.

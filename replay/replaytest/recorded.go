@@ -191,6 +191,8 @@ type batchLine struct {
 	HeldClocks map[string]int64 `json:"held_clocks,omitempty"`
 	// HeldWatermarks has the limit of each held watermark, by source.
 	HeldWatermarks map[string]int64 `json:"held_watermarks,omitempty"`
+	// ReadThrough is as in txstate.Entry.
+	ReadThrough int64 `json:"read_through,omitempty"`
 }
 
 // write saves the records and batches of in as a recording in dir.
@@ -222,7 +224,7 @@ func write(dir string, in *scripted.Input) error {
 	var lines []any
 	for i := range in.Batches {
 		e := &in.Batches[i]
-		l := batchLine{Txid: e.Txid, Time: e.Time, Seed: e.Seed, Ranges: []rangeLine{}}
+		l := batchLine{Txid: e.Txid, Time: e.Time, Seed: e.Seed, Ranges: []rangeLine{}, ReadThrough: e.ReadThrough}
 		for _, r := range e.Ranges {
 			l.Ranges = append(l.Ranges, lineOf(r.Partition, r.Start, r.End))
 		}
@@ -444,6 +446,7 @@ func parseBatches(in *scripted.Input, path string, b []byte) error {
 		for _, source := range slices.Sorted(maps.Keys(l.HeldClocks)) {
 			e.HeldClocks = append(e.HeldClocks, batch.HeldClock{Source: source, Time: l.HeldClocks[source]})
 		}
+		e.ReadThrough = l.ReadThrough
 		if !rising(l.Ranges) || !rising(l.Joined) || !rising(l.Idle) || !rising(l.Active) {
 			return errors.New("partitions aren't in order, each once: by source, topic and number")
 		}

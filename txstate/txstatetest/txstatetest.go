@@ -122,6 +122,7 @@ func EntryGen(txid batch.Txid, epoch batch.Epoch) *rapid.Generator[txstate.Entry
 		if rapid.Bool().Draw(t, "held clocks") {
 			e.HeldClocks = []batch.HeldClock{batch.HeldClock(drawWatermark(t))}
 		}
+		e.ReadThrough = rapid.SampledFrom([]int64{0, 1e18}).Draw(t, "read through")
 		if e.Imported == "" {
 			e.Migrated = rapid.SampledFrom([][]string{nil, {"accept"}, {"rename a=b", "drop c"}}).Draw(t, "migrated")
 		}

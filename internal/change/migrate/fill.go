@@ -153,13 +153,15 @@ func (f *filling) addComputation(ctx context.Context) error {
 	return nil
 }
 
-// filledBy returns the states that are filled in one way. The record keys of a table go with the table.
+// filledBy returns the states that are filled in one way. The engine's states of a table go with the table.
 func (f *filling) filledBy(way fillplan.Way) []state.Schema {
 	names := map[string]bool{}
 	for _, name := range f.r.Filled {
 		if f.r.Fill.Way(name) == way {
 			names[name] = true
-			names[plan.RecordKeysState(name)] = true
+			for _, own := range plan.EngineStatesOf(name) {
+				names[own] = true
+			}
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(f.edits.Filled), func(s state.Schema) bool { return !names[s.Name] })

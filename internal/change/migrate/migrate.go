@@ -335,7 +335,7 @@ func (m *migration) edits(r *resolution) Edits {
 		ofTable := slices.DeleteFunc(slices.Clone(schemas), func(s state.Schema) bool { return r.Roles.Owner(s.Name) != a.Is.Name })
 		e.Alter = append(e.Alter, Altered{a, ofTable})
 	}
-	e.followRecordKeys(r, schemas)
+	e.followEngineStates(r, schemas)
 	return e
 }
 

@@ -110,6 +110,7 @@ func appendJob(b []byte, j *compute.Job, before *watermark.Times) []byte {
 	b = enc.AppendList(b, j.HeldClocks, func(b []byte, c batch.HeldClock) []byte {
 		return enc.AppendVarint(enc.AppendString(b, c.Source), c.Time)
 	})
+	b = enc.AppendVarint(b, j.ReadThrough)
 	b = enc.AppendList(b, before.Marks, enc.AppendVarint)
 	b = appendCutoffs(b, before.Cutoffs)
 	b = enc.AppendBool(enc.AppendBool(b, j.Amending), j.Peeks != nil)
@@ -153,6 +154,7 @@ func readJob(in *enc.Reader, log hclog.Logger) (_ *compute.Job, before *watermar
 	b.HeldClocks = enc.ReadList(in, func(in *enc.Reader) batch.HeldClock {
 		return batch.HeldClock{Source: in.String(), Time: in.Varint()}
 	})
+	b.ReadThrough = in.Varint()
 	before.Marks = enc.ReadList(in, (*enc.Reader).Varint)
 	before.Cutoffs = readCutoffs(in)
 	j := &compute.Job{Batch: b, Amending: in.Bool(), Record: &compute.Record{}}

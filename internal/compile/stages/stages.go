@@ -112,6 +112,8 @@ type Operator struct {
 	// ExpiresRows is true for a table or a top-N that retracts, if its input rows have a TTL. A further exchange then comes
 	// first, and retracts them when they expire.
 	ExpiresRows bool
+	// Stamped is rel.Latest.Stamped. The exchange before Slot then takes the rows, and drops those that are overtaken.
+	Stamped bool
 }
 
 // IsJoinIndex reports whether the operator is a rel.JoinIndex. It is false for nil.
@@ -302,6 +304,7 @@ func (c *cutter) operator(op rel.Operator, index int, f *rel.Flow) *Operator {
 	case *rel.Latest:
 		x.Retracts = x.Retracted
 		x.Relayed = x.Retracted
+		x.Stamped = op.Stamped
 		x.ExpiresRows = x.Retracted && x.State.TTL != nil
 	case *rel.Join:
 		if op.Shared != nil {
@@ -371,7 +374,7 @@ func (x *Operator) assignSlots(slot int) int {
 	if x.ExpiresRows {
 		slot++
 	}
-	if x.FiltersDistinct || x.Relayed {
+	if x.FiltersDistinct || x.Relayed || x.Stamped {
 		slot++
 	}
 	if l, ok := x.Node.(*rel.Latest); ok && l.Captured && l.Duplicates {

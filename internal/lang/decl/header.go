@@ -168,6 +168,9 @@ func (d *Declaration) sample(in fileInput, dir string) []file.Sample {
 // ReadsFiles reports whether a source has the file connector.
 func (s *Source) ReadsFiles() bool { return s.connector == "file" }
 
+// ReadsTopics reports whether the source reads from Kafka.
+func (s *Source) ReadsTopics() bool { return s.connector == "kafka" }
+
 // Partitioned reports whether a source can take columns from the directories of its files.
 func (s *Source) Partitioned() bool {
 	return s.ReadsFiles() && slices.Contains([]string{"json", "csv", "avro", "parquet"}, s.Decode.Kind)

@@ -121,6 +121,11 @@ func (b *bench) run(at time.Time, watermark int64, inputs ...input) error {
 		b.peeked = append(b.peeked, tc.Peeked...)
 	}
 	for i, e := range b.plan.Exchanges {
+		if e.Process() != nil {
+			if err := operate(e, bt, b.states[i], merged[i]); err != nil {
+				return err
+			}
+		}
 		if e.Next != nil {
 			turned, err := b.stage(e, bt, merged[i], merged)
 			if err != nil {
@@ -140,6 +145,28 @@ func (b *bench) run(at time.Time, watermark int64, inputs ...input) error {
 		}
 	}
 	b.rejected = append(b.rejected, rejected...)
+	return nil
+}
+
+// operate replaces the delta of each key with what the exchange's operator emits for it, which must be at most one row.
+func operate(e *plan.Exchange, bt *batch.Batch, stored, rows map[string][]byte) error {
+	op := e.NewOperator()
+	for _, key := range slices.Sorted(maps.Keys(rows)) {
+		deltas := [][]byte{rows[key]}
+		delete(rows, key)
+		c := &plan.KeyContext{Batch: bt, Emit: func(row []byte) error {
+			rows[key] = bytes.Clone(row)
+			return nil
+		}}
+		val, keep, err := op.Key(c, []byte(key), stored[key], deltas)
+		if err != nil {
+			return err
+		}
+		delete(stored, key)
+		if keep {
+			stored[key] = bytes.Clone(val)
+		}
+	}
 	return nil
 }
 

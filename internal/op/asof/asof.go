@@ -58,7 +58,6 @@ func HistorySchemas(table state.Schema) (own, index state.Schema) {
 func InstallHistory(e *plan.Exchange, keep time.Duration, captured bool) *plan.State {
 	rows := e.OwnState()
 	own, index := HistorySchemas(rows.Schema)
-	e.LatestOf = "" // event time orders the versions, whatever their partitions
 	e.Kind = &plan.Process{
 		State: &plan.State{Schema: own}, Index: &plan.State{Schema: index}, Output: rows,
 		NewOperator: func() plan.Operator {
@@ -90,6 +89,10 @@ func (o *History) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ [
 	var last []byte
 	for _, d := range deltas {
 		at, n := binary.Varint(d)
+		if len(d) > n && d[n] == overtakenMark {
+			o.addOvertaken(at, d[n+1:])
+			continue
+		}
 		last = d[n:]
 		if len(last) == 0 {
 			last = []byte{plan.TableRemoves}
@@ -102,6 +105,9 @@ func (o *History) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ [
 		}
 	}
 	o.trim(c, clock)
+	if last == nil { // all were overtaken
+		return o.save(c.Now), true, nil
+	}
 	return o.save(c.Now), true, cmp.Or(c.RetractRow(key), o.publish(c, key, last))
 }
 

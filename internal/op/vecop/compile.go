@@ -34,6 +34,7 @@ func Compile(logical *rel.Plan, names *catalog.Catalog) *plan.Plan {
 		src.NewTask = func() plan.Task { return c.newTask(s) }
 		src.Parallel, src.Fields = s.Parallel, decode.FieldsOf(c.format(s.Scan), s.Scan.Columns)
 		src.OrderMatters = c.ordering.sources[s.Scan.Source].OrderMatters
+		src.Stamped = !src.ReadsFiles && sendsStamps(s)
 		if src.Received != nil {
 			c.replicate(&src, s, g)
 		}
@@ -160,6 +161,9 @@ func (c compiler) exchangesOf(x *stages.Operator, states stored.States) []*plan.
 		if x.Relayed {
 			return []*plan.Exchange{upsert.BeforeTable(rows, x.Slot, upsert.Operator{Versions: op.History > 0}), e}
 		}
+		if x.Stamped {
+			return []*plan.Exchange{stampsExchange(x, op), e}
+		}
 	case *rel.Join:
 		c.join(e, x, op, rows)
 	case *rel.JoinIndex:
@@ -224,9 +228,6 @@ func expire(e *plan.Exchange, x *stages.Operator) {
 
 func (c compiler) latestExchange(x *stages.Operator, l *rel.Latest, rows state.Schema) *plan.Exchange {
 	e := plan.Table(x.Name, rows)
-	if byArrival := !l.Captured && !l.Replicated; byArrival && len(x.Feeders) == 1 && x.Feeders[0].Scan != nil {
-		e.LatestOf = x.Feeders[0].Scan.Source
-	}
 	if x.Next != nil {
 		e.OwnState().Emit = stored.WithDeletes(x, plan.EmitUpdates)
 		e.Next = func() plan.StageTask { return c.newLatestStage(x) }

@@ -14,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/op/asof"
+	"github.com/tridentd/tridentd/internal/op/stamps"
 	"github.com/tridentd/tridentd/internal/op/ttl"
 	"github.com/tridentd/tridentd/internal/op/upsert"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -28,6 +29,7 @@ type latestRows struct {
 	expires bool // rows of the state expire by event time
 
 	deltas *plan.Deltas
+	origin stamps.Origin // set if to.Stamped is
 	slots  keytable.Table
 	rows   []lastRow // by slot
 	latest ttl.Times // by slot, if expires is set
@@ -47,6 +49,8 @@ type lastRow struct {
 	offset int64
 	path   int
 	delta  []byte
+	// timestamp is the greatest of all the key's records, if the table has stamps.
+	timestamp int64
 }
 
 func (l *latestRows) begin(tc *plan.TaskContext) {
@@ -59,6 +63,10 @@ func (l *latestRows) begin(tc *plan.TaskContext) {
 	l.rows = l.rows[:0]
 	l.latest = l.latest[:0]
 	l.deltas = tc.Out[l.to.Slot]
+	if l.to.Stamped {
+		l.deltas = tc.Out[l.to.Slot-1]
+		l.origin = stamps.OriginOf(tc.Partition)
+	}
 }
 
 // endBlock frees the rows if memory is short. It can usually send them, because the state's merge keeps the last row, as
@@ -89,7 +97,8 @@ func (l *latestRows) end() error {
 	if l.spilled.Empty() {
 		return l.flush(l.send)
 	}
-	return cmp.Or(l.flush(l.spill), l.spilled.Send(l.send))
+	send := func(key []byte, at int64, delta []byte) error { return l.send(key, at, 0, delta) }
+	return cmp.Or(l.flush(l.spill), l.spilled.Send(send))
 }
 
 func (l *latestRows) sendVersions() error {
@@ -109,30 +118,46 @@ func (l *latestRows) sendVersions() error {
 }
 
 // flush passes on the rows in memory. at is 0 unless they expire by event time.
-func (l *latestRows) flush(to func(key []byte, at int64, delta []byte) error) error {
+func (l *latestRows) flush(to func(key []byte, at, timestamp int64, delta []byte) error) error {
 	l.account.Release()
 	for n := range l.rows {
 		var at int64
 		if l.expires {
 			at = l.latest[n].Last
 		}
-		if err := to(l.slots.Key(n), at, l.rows[n].delta); err != nil {
+		if err := to(l.slots.Key(n), at, l.rows[n].timestamp, l.rows[n].delta); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (l *latestRows) spill(key []byte, at int64, delta []byte) error {
+// spill moves a row to disk. Its timestamp is sent at once, because a later row of the key may have an earlier one.
+func (l *latestRows) spill(key []byte, at, timestamp int64, delta []byte) error {
 	l.spilled.Add(l.t.tc.Space, key, at, delta)
-	return nil
+	if !l.to.Stamped {
+		return nil
+	}
+	l.delta = stamps.AppendHead(l.delta[:0], l.origin, timestamp, stamps.Announces)
+	return l.add(key, l.delta)
 }
 
-func (l *latestRows) send(key []byte, at int64, delta []byte) error {
-	if l.expires {
-		l.delta = append(ttl.AppendTimed(l.delta[:0], at), delta...)
-		delta = l.delta
+func (l *latestRows) send(key []byte, at, timestamp int64, delta []byte) error {
+	if !l.to.Stamped && !l.expires {
+		return l.add(key, delta)
 	}
+	l.delta = l.delta[:0]
+	if l.to.Stamped {
+		l.delta = stamps.AppendHead(l.delta, l.origin, timestamp, stamps.EffectOf(delta))
+	}
+	if l.expires {
+		l.delta = ttl.AppendTimed(l.delta, at)
+	}
+	l.delta = append(l.delta, delta...)
+	return l.add(key, l.delta)
+}
+
+func (l *latestRows) add(key, delta []byte) error {
 	if err := l.deltas.Add(key, delta); err != nil {
 		return tooLarge(phrase.Plain("table "+l.to.Name), err)
 	}
@@ -277,8 +302,15 @@ func (s *upsertStep) put(i int32, remove bool, at int64) {
 		l.add(offset, s.path)
 		return
 	}
+	var timestamp int64
+	if out.to.Stamped {
+		timestamp = s.t.records[s.f.records[i]].Timestamp
+	}
 	if s.table.History > 0 || s.orderKeys.sorts() {
 		l := &out.versions
+		if out.to.Stamped {
+			l.data = stamps.AppendHead(l.data, out.origin, timestamp, stamps.EffectOf(s.delta))
+		}
 		if s.table.History > 0 && at == txstate.NoTime { // a tombstone
 			rec := &s.t.records[s.f.records[i]]
 			at, s.delta = min(max(rec.Timestamp, 0), math.MaxInt64/int64(time.Millisecond))*int64(time.Millisecond), s.delta[:0]
@@ -304,7 +336,10 @@ func (s *upsertStep) put(i int32, remove bool, at int64) {
 	}
 	switch {
 	case slot < len(out.rows):
-		if last := &out.rows[slot]; offset < last.offset || offset == last.offset && s.path < last.path {
+		last := &out.rows[slot]
+		timestamp = max(timestamp, last.timestamp)
+		last.timestamp = timestamp
+		if offset < last.offset || offset == last.offset && s.path < last.path {
 			return
 		}
 	case slot < cap(out.rows): // reuses the delta buffer of the previous batch
@@ -315,5 +350,6 @@ func (s *upsertStep) put(i int32, remove bool, at int64) {
 	last := &out.rows[slot]
 	last.offset = offset
 	last.path = s.path
+	last.timestamp = timestamp
 	last.delta = append(last.delta[:0], s.delta...)
 }

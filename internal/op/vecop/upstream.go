@@ -32,6 +32,9 @@ func linkExchanges(g *stages.Graph, all []*plan.Exchange, lasts []int) {
 		for relay := x.ChangeSlot(); relay < x.Slot; relay++ { // see updating.Relay
 			all[relay+1].Upstream.SameKey = []int{relay}
 		}
+		if x.Stamped {
+			all[x.Slot].Upstream.SameKey = []int{x.Slot - 1}
+		}
 		first = lasts[i] + 1
 	}
 }

@@ -140,6 +140,7 @@ func (in *Input) drive(ctx context.Context, x *exec.Executor, c Circumstances) e
 		b.Advanced = e.Advanced
 		b.HeldClocks = e.HeldClocks
 		b.HeldWatermarks = e.HeldWatermarks
+		b.ReadThrough = e.ReadThrough
 		b.Skipped = e.Skipped
 		b.Uncombined = e.Uncombined
 		b.Deleted = e.Deleted

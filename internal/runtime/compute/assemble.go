@@ -113,6 +113,7 @@ func (p *Program) EntryOf(res *Result) *txstate.Entry {
 		Watermarks: times.Watermarks(p.plan), Refusals: j.Refusals(), HeldSinks: j.HeldSinks,
 		Suspensions: j.Suspended.Causes(), Calls: j.Answers.Digests(), Skipped: j.Skipped, Uncombined: j.Uncombined, Advanced: j.Advanced, HeldClocks: j.HeldClocks,
 		HeldWatermarks: j.HeldWatermarks,
+		ReadThrough:    j.ReadThrough,
 	}
 	if j.Record != nil {
 		entry.ResetSinks = j.Record.ResetSinks

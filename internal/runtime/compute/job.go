@@ -56,6 +56,9 @@ func (j *Job) clockOf(st *plan.State, before *watermark.Times) int64 {
 	if st.Clock == plan.ClockBatch {
 		return st.BatchClock(j.Time, j.HeldClocks)
 	}
+	if st.Clock == plan.ClockRead {
+		return j.ReadThrough
+	}
 	return before.Least(st.TimeSources)
 }
 

@@ -1,9 +1,6 @@
 package compute
 
 import (
-	"fmt"
-	"slices"
-
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -19,7 +16,7 @@ type Notices interface {
 	// Rejected is called for each rejected row of a committed batch. A row that comes from no single record is at the
 	// shard of its stage, without an offset.
 	Rejected(at plan.Origin, r *plan.Rejected, deadLetter bool)
-	// Warn is called for each warning of a committed batch's tasks, and for a key that a table gets from two partitions.
+	// Warn is called for each warning of a committed batch's tasks.
 	Warn(w plan.Warning)
 }
 
@@ -43,30 +40,4 @@ func (s *Stages) Notify(res *Result) {
 			n.Rejected(at, r, s.IsDeadLetter(r, t.Policy))
 		}
 	}
-}
-
-// warnOfMovedKey warns if the current shard of a table has records of one key from several partitions. The table does
-// not store the partitions of its rows, so this shows only within a batch.
-func (w *shardWorker) warnOfMovedKey() {
-	source, notices := w.exchange.LatestOf, w.stages.cfg.Notices
-	if source == "" || notices == nil || w.sawMovedKey {
-		return
-	}
-	key, found := w.sorted.SharedKey()
-	if !found {
-		return
-	}
-	w.sawMovedKey = true
-	// Only topics have consumer groups. It is usual for a later file to replace the rows of an earlier one.
-	readsTopics := func(s *plan.Source) bool { return s.ID == source && s.Exporter != nil }
-	if !slices.ContainsFunc(w.stages.plan.Sources, readsTopics) {
-		return
-	}
-	notices.Warn(plan.Warning{
-		Subject: "table " + w.exchange.Rows().Schema.Name + ", order of records",
-		Text: fmt.Sprintf("the key %.100s arrives from more than one partition, so an older record can replace a newer one",
-			w.keyText(key)),
-		Remedy: "send all records of a key to one partition; if the topic has gained partitions, " +
-			"send the current rows again once the pipeline has caught up",
-	})
 }

@@ -155,8 +155,7 @@ type shardBatch struct {
 	exchange *plan.Exchange // in.exchange
 	sends    bool           // see shardInput.sends
 
-	sawMovedKey bool // see warnOfMovedKey
-	hasSpilled  bool // the output of a shard is on disk
+	hasSpilled bool // the output of a shard is on disk
 
 	inTask  bool // a task of the next stage has begun, and has not ended
 	mem     arena
@@ -256,7 +255,6 @@ func (w *shardWorker) loadDeltas(out *shardOutput) error {
 		return w.sorted.LoadSpilled(w.job.Space, w.in.spilled, out.shard)
 	case !w.exchange.IsLookup() && w.in.closed == nil:
 		w.sorted.Load(out.senders, out.shard)
-		w.warnOfMovedKey()
 	}
 	return nil
 }

@@ -133,22 +133,6 @@ func (g *Shard) Group(i int) (key []byte, end int) {
 	return key, end
 }
 
-// SharedKey returns the first key for which several of the tasks that were passed to Load have deltas.
-func (g *Shard) SharedKey() (key []byte, found bool) {
-	if len(g.from) < 2 || g.Keys() == g.Len() {
-		return nil, false
-	}
-	taskOf := func(i int) int32 { return g.refs[g.order[i]&g.index].task }
-	for i := 0; i < g.Len(); {
-		key, end := g.Group(i)
-		if taskOf(i) != taskOf(end-1) {
-			return key, true
-		}
-		i = end
-	}
-	return nil, false
-}
-
 // Release forgets the deltas, and keeps the buffers.
 func (g *Shard) Release() {
 	g.freeSorted()

@@ -44,6 +44,7 @@ func batchOf(e *txstate.Entry) *batch.Batch {
 	b := &batch.Batch{
 		Txid: e.Txid, Attempt: e.Attempt, Time: e.Time, Seed: e.Seed, Idle: e.Idle, Joined: e.Joined, Drain: e.Drain,
 		Advanced: e.Advanced, HeldClocks: e.HeldClocks, HeldWatermarks: e.HeldWatermarks, Active: e.Active,
+		ReadThrough: e.ReadThrough,
 	}
 	for _, r := range e.Ranges {
 		b.Ranges = append(b.Ranges, r.Range)

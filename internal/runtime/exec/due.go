@@ -48,7 +48,7 @@ func (p *planner) nextDue() time.Time {
 		}
 	}
 	for st := range p.program.WithTimers(head.Wakes) {
-		if p.isHeld(st) {
+		if !p.startsBatches(st) {
 			continue
 		}
 		wake, known := head.Wakes.Of(st.Schema.Name)
@@ -152,7 +152,7 @@ func (p *planner) dueBy(ctx context.Context, t *watermark.Times, now time.Time, 
 		if st.Clock == plan.ClockEvent {
 			clock = t.Least(st.TimeSources)
 		}
-		if wake, known := head.Wakes.Of(name); known && wake > clock || p.isHeld(st) {
+		if wake, known := head.Wakes.Of(name); known && wake > clock || !p.startsBatches(st) {
 			continue
 		}
 		first, err := p.firstTimer(ctx, name, head.Wakes)
@@ -227,7 +227,7 @@ func (p *planner) reached(ends map[batch.Partition]int64) bool {
 		clock := at.Least(st.TimeSources)
 		if pauseOf(st) > 0 {
 			clock = when.UnixNano()
-		} else if st.Clock == plan.ClockBatch {
+		} else if st.Clock != plan.ClockEvent {
 			continue
 		}
 		if wake, known := head.Wakes.Of(st.Schema.Name); known && wake > clock {

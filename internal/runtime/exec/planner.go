@@ -408,6 +408,7 @@ func (p *planner) choose(ctx context.Context, b *batch.Batch) (bool, error) {
 	}
 	sorting.Sort(b.Ranges, func(a, b batch.Range) int { return a.Compare(b.Partition) })
 	p.noteBacklog(b)
+	p.chooseReadThrough(b)
 	p.chooseHeldClocks(b)
 	p.chooseHeldWatermarks(b)
 	p.decideHolds(b.Ranges)
