@@ -122,6 +122,13 @@ type Growing interface {
 	LiveEnds(ctx context.Context) (map[batch.Partition]int64, error)
 }
 
+// Transactional is an Emitter whose Ends stop at an open transaction, although committed records may follow it.
+type Transactional interface {
+	// LogEnds is like Ends, but returns the offset after the last record, readable or not. Ranges reach it once the
+	// transactions that are open now have ended.
+	LogEnds(ctx context.Context) (map[batch.Partition]int64, error)
+}
+
 // Reserving is an Emitter whose buffer also holds the records of the batches in flight, and so limits their size.
 type Reserving interface {
 	// Reserve asks for a buffer of the given size, or of the usual size if that is larger. The emitter keeps to

@@ -58,6 +58,7 @@ func Capture[K comparable, V any](
 	t.rows = &stateRows{p: p, name: name, exchange: x, sources: s.sources, timed: s.timed, trail: s.trail, captured: c}
 	p.exchanges = append(p.exchanges, make([]*plan.Exchange, plan.CaptureExchanges)...)
 	c.install(t.rows)
+	p.loading.addTable(name, s.sources)
 	p.storesTable(name, reflect.TypeFor[K](), reflect.TypeFor[V](), rows.Columns())
 	for _, kept := range append(c.options.Schemas(schema), schema) {
 		p.define(s.trail, kept.Name, "capture")

@@ -108,6 +108,7 @@ func latestOf[K comparable, V, T any](s Stream[T], name string, key func(T) K, p
 	index := len(p.exchanges)
 	p.exchanges = append(p.exchanges, x)
 	p.define(s.trail, name, "latest")
+	p.loading.addTable(name, s.sources)
 	p.storesTable(name, reflect.TypeFor[K](), reflect.TypeFor[V](), rows.Columns())
 	p.report.dependsOnBatches(&name, keptByArrival)
 	p.describe("  table %s: the latest row by %s", name, columnNames(keys.Columns()))

@@ -33,6 +33,7 @@ type Pipeline struct {
 	sources   []*sourceDef
 	exchanges []*plan.Exchange
 	inflows   inflows
+	loading   loading
 	persists  []*plan.Persist
 	ownOutput ownoutput.Set
 	sinks     []*sinkDef
@@ -108,6 +109,8 @@ type sourceDef struct {
 	inputs []string        // the individual inputs that desc lists
 
 	timeVersion string // ends the description of its event time; empty if that has no version
+
+	loadsIfLookedUp bool // see LoadFirst
 
 	skipTombstones bool
 	agesRows       bool                   // an operator compares its watermark with the times of stored rows
@@ -409,6 +412,7 @@ func (p *Pipeline) compilePlan() (*plan.Plan, error) {
 	p.linkAsOf(at)
 	pl.Text = strings.Join(append([]string{"pipeline " + p.name, fmt.Sprintf("on_bad_record %d", p.onBad)}, p.text...), "\n")
 	pl.Definition = p.definition()
+	p.loadLookedUpFirst(pl)
 	if errs := p.planTypes(pl); len(errs) > 0 {
 		return nil, fmt.Errorf("pipeline %s: %w", p.name, errors.Join(errs...))
 	}

@@ -171,6 +171,7 @@ func queryRows[T, V, R any](
 		return out
 	}
 	p.reads = append(p.reads, name)
+	p.loading.lookups = append(p.loading.lookups, currentLookup{state: name, readers: s.sources})
 	sendRows(s, e, index, 0, 0, wire.Append, byLookupKey(e, key))
 	e.Next = func() plan.StageTask {
 		vals := &sideOf[T]{wire: wire}

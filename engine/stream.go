@@ -53,11 +53,6 @@ func attach[T any](s Stream[T], f func(b *builder) push[T]) {
 // SourceOption is a setting of one source.
 type SourceOption func(*sourceDef)
 
-// LoadFirst makes all other sources wait until this one has been read to the end that it has at the pipeline's first
-// start. Use it to fill a table before the first lookup. If the run stops while loading, the next one resumes and reads
-// up to the same end. Later runs do not wait.
-func LoadFirst(s *sourceDef) { s.plan.LoadFirst = true }
-
 // SkipTombstones drops the source's records that have a null value, and counts them as filtered. Without it such a
 // record goes to the decoder, and most decoders report it as a bad record. To process tombstones, use codec.Nullable or
 // codec.KeyValue instead.
@@ -102,6 +97,7 @@ func From[T any](p *Pipeline, id string, src emitter.Source, dec codec.Decoder[T
 	}
 	if l, ok := src.(emitter.Listing); ok {
 		def.inputs = l.Inputs()
+		def.loadsIfLookedUp = true // topics and files have an end
 	}
 	if ms, ok := src.(MirroredSource); ok {
 		def.plan.Mirror = func(env plan.Env) (txstate.Mirror, error) { return ms.Mirror(p.name, id, env) }

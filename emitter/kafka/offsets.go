@@ -158,6 +158,15 @@ func (e *Emitter) epochEnds(ctx context.Context, broker int32, qs []query) ([]ep
 // read_uncommitted. It includes the partitions that are not admitted yet: those that have just been created, and those
 // whose leader was unavailable at startup.
 func (e *Emitter) Ends(ctx context.Context) (map[batch.Partition]int64, error) {
+	return e.ends(ctx, e.cfg.Isolation)
+}
+
+// LogEnds implements emitter.Transactional. It returns the high watermarks.
+func (e *Emitter) LogEnds(ctx context.Context) (map[batch.Partition]int64, error) {
+	return e.ends(ctx, ReadUncommitted)
+}
+
+func (e *Emitter) ends(ctx context.Context, iso Isolation) (map[batch.Partition]int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, e.cfg.Timeout)
 	defer cancel()
 	if err := e.retryWithMetadata(ctx, func() error { return e.checkAllKnown(ctx) }); err != nil {
@@ -171,7 +180,7 @@ func (e *Emitter) Ends(ctx context.Context) (map[batch.Partition]int64, error) {
 	e.mu.RUnlock()
 	ends := make(map[batch.Partition]int64, len(left))
 	err := e.retryWithMetadata(ctx, func() (err error) {
-		left, err = e.endsOnce(ctx, left, ends)
+		left, err = e.endsOnce(ctx, iso, left, ends)
 		return err
 	})
 	if err != nil {
@@ -222,7 +231,9 @@ func (e *Emitter) checkAllKnown(ctx context.Context) error {
 
 // endsOnce queries each leader once, and stores the results in ends. It returns the partitions that must be retried,
 // and the error of the first of them.
-func (e *Emitter) endsOnce(ctx context.Context, parts []batch.Partition, ends map[batch.Partition]int64) (left []batch.Partition, err error) {
+func (e *Emitter) endsOnce(
+	ctx context.Context, iso Isolation, parts []batch.Partition, ends map[batch.Partition]int64,
+) (left []batch.Partition, err error) {
 	byLeader := map[int32][]query{}
 	failures := map[batch.Partition]error{}
 	for _, id := range parts {
@@ -248,7 +259,7 @@ func (e *Emitter) endsOnce(ctx context.Context, parts []batch.Partition, ends ma
 	var wg sync.WaitGroup
 	for leader, qs := range byLeader {
 		wg.Go(func() {
-			as, err := e.listOffsets(ctx, leader, e.cfg.Isolation, qs)
+			as, err := e.listOffsets(ctx, leader, iso, qs)
 			mu.Lock()
 			defer mu.Unlock()
 			for i, q := range qs {

@@ -55,11 +55,7 @@ func sourceField() *setting.Field {
 				},
 			}},
 			OnBadRecord("Overrides the pipeline's policy."),
-			{
-				Name: "load", Kind: setting.Enum, Enum: []string{"first"}, Default: "with the others",
-				Doc: "Fills this source's tables before any lookup: the other sources wait until it has reached the " +
-					"end that it had when the pipeline first started.",
-			},
+			loadField(),
 		}),
 	}
 }
@@ -77,7 +73,10 @@ type Source struct {
 	TimeExpr  *Expr         // nil with time.field
 	// Header holds the columns in the header line of the source's CSV files, if one of them could be read.
 	Header []string
-	Load   bool // the other sources wait until it has been read
+
+	// Load is load: first, which the plan's text shows. In SQL, a lookup sets it too. In YAML, a lookup sets LoadImplied,
+	// which the text does not show. alongside is load: alongside.
+	Load, LoadImplied, alongside bool
 
 	// FailsViews says that on_bad_record is FailView.
 	FailsViews bool
@@ -121,7 +120,8 @@ func (b *reader) source(name string, n *setting.Node) *Source {
 		s.FailsViews = own.Str() == FailView
 	}
 	s.connector, s.Settings = n.Operator()
-	s.Load = n.Get("load") != nil
+	s.Load = n.Get("load").Str() == "first"
+	s.alongside = n.Get("load").Str() == "alongside"
 	s.Decode = b.decode(n, phrase.Source(name).Spell(b.Speller))
 	switch d, traits := n.Get("decode"), connectors.TraitsOf(s.connector); {
 	case traits.Replicates:

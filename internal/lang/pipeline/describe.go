@@ -97,7 +97,7 @@ func readingLines(s *decl.Source) (lines []string) {
 	if s.Decode.SkipTombstones {
 		lines = append(lines, "tombstones are skipped")
 	}
-	if s.Load {
+	if s.LoadsFirst() {
 		lines = append(lines, "read to its present end before other sources begin")
 	}
 	if s.FailsViews {

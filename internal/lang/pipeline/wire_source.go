@@ -32,7 +32,7 @@ func (p *Pipeline) wireSource(s *decl.Source) plan.Source {
 	src := p.planSource(s.Name, s.Input, s.Decode.Kind)
 	src.OnBad = s.OnBad
 	src.Time = s.Time
-	src.LoadFirst = s.Load
+	src.LoadFirst = s.LoadsFirst()
 	src.Partitioned = s.Partitioned()
 	src.ReadsFiles = s.ReadsFiles()
 	src.OptionalColumns = s.Settings.Get("optional_columns").Texts()

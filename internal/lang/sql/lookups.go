@@ -2,12 +2,10 @@ package sql
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/lang/decl"
 	"github.com/tridentd/tridentd/internal/lang/pipeline"
-	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -38,12 +36,9 @@ func (s *script) lookedUpSources(operators []rel.Operator) (all []string) {
 // loadLookedUpFirst implies load = 'first' for the tables whose current rows are looked up. Otherwise the first records
 // of a stream would miss rows that have long existed. Batches always wait for the copy of a database's table.
 func (s *script) loadLookedUpFirst() {
-	followsTransactions := func(o sqlfile.Option) bool { return o.Path[len(o.Path)-1] == "transactions" }
 	for _, name := range s.lookedUpSources(s.operators) {
-		t := s.table(name)
-		hasEnd := slices.Contains([]string{"kafka", "file"}, connectorOf(t.Options))
-		if t.Changes() && hasEnd && !slices.ContainsFunc(t.Options, followsTransactions) {
-			s.binder.Decl.Source(name).Load = true
+		if source := s.binder.Decl.Source(name); s.table(name).Changes() && source.LoadsIfLookedUp() {
+			source.Load = true
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/emitter/gen"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -31,8 +32,7 @@ func (p *planner) beginLoading(ctx context.Context, saved []txstate.SavedPositio
 		if loaded || !s.LoadFirst && !added {
 			continue
 		}
-		live := !p.cfg.Bounded && !s.LoadFirst // a file that is loaded first is complete, even without a final line end
-		ends, err := endsOf(ctx, p.sources.emitters[i], live)
+		ends, err := p.endsToLoad(ctx, s, p.sources.emitters[i])
 		endless := batch.CodeOf(err) == batch.CodeConfiguration
 		if err != nil && !s.LoadFirst && (endless || !p.feedsSink(s.ID)) {
 			continue
@@ -47,11 +47,23 @@ func (p *planner) beginLoading(ctx context.Context, saved []txstate.SavedPositio
 			p.added[s.ID] = ends
 		}
 		if s.LoadFirst {
+			p.mu.Lock()
 			p.loading[s.ID] = ends
+			p.mu.Unlock()
 			p.log.Info("source is read to its end before others begin", "source", s.ID, "ends", fmt.Sprint(ends))
 		}
 	}
 	return nil
+}
+
+// endsToLoad returns the current end offsets of a source that is to be loaded.
+func (p *planner) endsToLoad(ctx context.Context, s *plan.Source, em emitter.Emitter) (map[batch.Partition]int64, error) {
+	// A lookup must also find the rows that have been committed after the start of another producer's open transaction.
+	if log, ok := em.(emitter.Transactional); ok && s.LoadFirst {
+		return log.LogEnds(ctx)
+	}
+	live := !p.cfg.Bounded && !s.LoadFirst // a file that is loaded first is complete, even without a final line end
+	return endsOf(ctx, em, live)
 }
 
 // isAdded reports whether a source in SQL must be loaded as an added one. That requires that it is new to a pipeline
@@ -150,7 +162,9 @@ func (p *planner) finishLoading(ctx context.Context) error {
 		if err := p.db().Store().Admit(ctx, []batch.Position{mark}); err != nil {
 			return err
 		}
+		p.mu.Lock()
 		delete(p.loading, s.ID)
+		p.mu.Unlock()
 		delete(p.added, s.ID)
 		p.log.Info("source has been loaded", "source", s.ID)
 	}

@@ -52,7 +52,8 @@ type planner struct {
 	// idleBatch is the txid that awaitsIdleBatch has asked for, or 0.
 	idleBatch atomic.Uint64
 
-	// Only open and planBatch use these, and the runner never calls them concurrently.
+	// Only open and planBatch use these, and the runner never calls them concurrently. The status also reads loading, so
+	// its writers hold mu.
 	appeared   [][]batch.Position                   // by source: new partitions whose start offsets are not durable yet
 	loading    map[string]map[batch.Partition]int64 // by source that is loaded first: the offsets that others wait for
 	added      map[string]map[batch.Partition]int64 // by source that an edit has added: the offsets that sinks wait for
@@ -65,6 +66,8 @@ type planner struct {
 	forTargets int64                                // deliver.Sizer.Limit for the batch that is being planned
 	leftOut    map[string]map[batch.Partition]bool  // by source, until its next ranges are requested: see leaveOutRanges
 	rekeyAt    batch.Txid                           // the batch that changes the keys of a sink, or 0
+
+	loggedBlockedLoad bool // see logBlockedLoads
 
 	// The same holds for these, except that their lengths are fixed once open has returned.
 	clocks       []*sourceClock // of the sources that timers in batch time wait for
@@ -158,6 +161,7 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 	if err := p.finishLoading(ctx); err != nil {
 		return false, err
 	}
+	p.logBlockedLoads()
 	if err := p.loadFailures(ctx); err != nil {
 		return false, err
 	}

@@ -224,7 +224,7 @@ func (st *Status) addPartitions(x *exec.Executor, pl *plan.Plan) {
 		}
 	}
 	sorting.Sort(st.Partitions, func(a, b PartitionStatus) int { return a.Compare(b.Partition) })
-	st.Warnings = slices.Concat(st.Warnings, x.WatermarkWarnings(unreadable))
+	st.Warnings = slices.Concat(st.Warnings, x.WatermarkWarnings(unreadable), x.LoadingWarnings())
 }
 
 func (st *Status) addSinks(x *exec.Executor, p *plan.Plan) {

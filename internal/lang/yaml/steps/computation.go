@@ -16,6 +16,7 @@ import (
 func (c *typeChecker) Finish() {
 	c.fillPeeks()
 	c.fillEnds()
+	c.loadLookedUpFirst()
 	c.Optimize()
 	c.checkPeeks()
 	c.finishReport()

@@ -28,6 +28,8 @@ streams:
 		text += "  customers: {kafka: {topics: [customers], group: off}, decode: json, types: {id: string, city: string}"
 		if v.loadsFirst {
 			text += ", load: first"
+		} else {
+			text += ", load: alongside"
 		}
 		text += "}\nstates:\n  people: {latest: {from: customers, key: id}}\n"
 	}
@@ -47,11 +49,11 @@ func (s *shop) lookupInGo(j *e2e.Job, v version) {
 	if !v.hasTable {
 		return
 	}
-	var options []engine.SourceOption
+	load := engine.LoadAlongside
 	if v.loadsFirst {
-		options = append(options, engine.LoadFirst)
+		load = engine.LoadFirst
 	}
-	customers := engine.From(p, "customers", kafka.New(s.Addrs...).Topics("customers"), codec.JSON[customer](), options...)
+	customers := engine.From(p, "customers", kafka.New(s.Addrs...).Topics("customers"), codec.JSON[customer](), load)
 	people := engine.Latest(customers, "people", func(c customer) string { return c.ID })
 	if v.looksUp {
 		isFound := func(_ order, c *customer) bool { return c != nil }
