@@ -104,12 +104,12 @@ func ExampleBatchAntiJoin() {
 	// 1: b1
 }
 
-func ExampleMultiJoin() {
+func ExampleBatchMultiJoin() {
 	show(func(p *engine.Pipeline) engine.Stream[string] {
 		a := engine.Inner(engine.GroupBy(source(p, "a"), initial))
 		b := engine.Inner(engine.GroupBy(source(p, "b"), initial))
 		c := engine.Outer(engine.GroupBy(source(p, "c"), initial))
-		return engine.MultiJoin(func(j *engine.Joined[string]) string {
+		return engine.BatchMultiJoin(func(j *engine.Joined[string]) string {
 			return strings.Join([]string{j.Key, *a.Row(j), *b.Row(j), deref(c.Row(j))}, " ")
 		}, a, b, c)
 	}, twoSides)

@@ -8,7 +8,7 @@ import (
 )
 
 // BatchJoin is an inner join of the values of a and b that have equal keys and are in the same batch, as in Trident.
-// These rules also apply to the other batch joins and to [MultiJoin]:
+// These rules also apply to the other batch joins and to [BatchMultiJoin]:
 //
 //   - Values in different batches never match, so the result depends on batch boundaries. Those are recorded, so a
 //     replay gives the same result. To match by event time instead, use [Join].
@@ -65,11 +65,23 @@ func BatchAntiJoin[K comparable, A, B any](a Stream[A], b Stream[B], keyA func(A
 	})
 }
 
-// MultiJoin joins any number of streams within each batch, like Trident's join of several streams. Each combination of
+// MultiJoin is [BatchMultiJoin] for branches of one source. It refuses streams of several sources, because their values
+// share a batch only by chance.
+func MultiJoin[K comparable, R any](f func(j *Joined[K]) R, first AnySide[K], others ...AnySide[K]) Stream[R] {
+	out := BatchMultiJoin(f, first, others...)
+	if sources := out.sources; len(sources) > 1 {
+		out.p.errorf("MultiJoin: it would match the values of the sources %s and %s only if they happen to be in the "+
+			"same batch; use JoinRows to match all values, Join to match by event time, or BatchMultiJoin if that is intended",
+			sources[0].plan.ID, sources[1].plan.ID)
+	}
+	return out
+}
+
+// BatchMultiJoin joins any number of streams within each batch, like Trident's join of several streams. Each combination of
 // a key's values is one row. A key is skipped if an [Inner] side has no values for it, and an [Outer] side without
 // values contributes nil. f gets the row's values with side.Row(j). If all streams have event times, a row has the
 // latest event time of its values.
-func MultiJoin[K comparable, R any](f func(j *Joined[K]) R, first AnySide[K], others ...AnySide[K]) Stream[R] {
+func BatchMultiJoin[K comparable, R any](f func(j *Joined[K]) R, first AnySide[K], others ...AnySide[K]) Stream[R] {
 	return joinBatch("join", append([]AnySide[K]{first}, others...), f)
 }
 

@@ -191,7 +191,7 @@ func TestMultiJoinAgainstModel(t *testing.T) {
 			sides[s] = kind(s)
 		}
 		order := rng.Perm(3)
-		joined := engine.MultiJoin(func(j *engine.Joined[string]) string {
+		joined := engine.BatchMultiJoin(func(j *engine.Joined[string]) string {
 			return j.Key + deref(sides[0].Row(j)) + deref(sides[1].Row(j)) + deref(sides[2].Row(j))
 		}, sides[order[0]], sides[order[1]], sides[order[2]])
 		collect(joined, "joined", initial)
@@ -325,6 +325,12 @@ func TestJoinRefusals(t *testing.T) {
 	twice := engine.Inner(engine.GroupBy(words(p, "a"), initial))
 	engine.MultiJoin(func(*engine.Joined[string]) string { return "" }, twice, twice)
 	refused(p, "a Side is used twice")
+
+	p = engine.New("test")
+	ofA := engine.Inner(engine.GroupBy(words(p, "a"), initial))
+	ofB := engine.Inner(engine.GroupBy(words(p, "b"), initial))
+	engine.MultiJoin(func(*engine.Joined[string]) string { return "" }, ofA, ofB)
+	refused(p, "the sources a and b only if they happen to be in the same batch")
 }
 
 // Asking a side for rows of a join that it is no part of is a mistake that mustn't go unnoticed.

@@ -332,7 +332,7 @@ func (p *pipeline) step(t *rapid.T, s *stream) {
 // join puts a join behind a stream.
 func (p *pipeline) join(t *rapid.T, s, o *stream, then func(string, func(in, rows []row) []row)) {
 	kind := rapid.SampledFrom([]string{"inner", "left", "right", "full", "anti"}).Draw(t, "kind")
-	within, text := int64(0), ""
+	within, text := int64(0), ", per_batch: true"
 	if s.timed && o.timed && (!s.batched || !o.batched || rapid.Bool().Draw(t, "within a time")) {
 		within, text = int64(4*time.Second), ", within: 4s"
 	}

@@ -179,7 +179,7 @@ func TestLateRowsOfJoins(t *testing.T) {
   again:
     from: lateorders
     steps:
-      - join: {with: latepayments, on: {id: order}, as: p}
+      - join: {with: latepayments, on: {id: order}, per_batch: true, as: p}
       - set: {by: p.by}
       - group_by: [id, by]
       - aggregate: {n: count()}
@@ -207,7 +207,7 @@ func TestLateRowsOfJoins(t *testing.T) {
 }
 
 func TestJoinInABatch(t *testing.T) {
-	build := joining(t, "0s", fmt.Sprintf(eachKind, ""))
+	build := joining(t, "0s", fmt.Sprintf(eachKind, ", per_batch: true"))
 	in := []enginetest.Input{
 		{"orders": {order("a", 1, 100), order("b", 2, 100)}, "payments": {payment("a", 300), payment("d", 100)}, "payments/1": {payment("a", 400)}},
 		{"payments": {payment("b", 111)}}, // its order was in the batch before
@@ -227,7 +227,7 @@ func TestJoinKeys(t *testing.T) {
   pairs:
     from: notes
     steps:
-      - join: {with: payments, on: {of: order, k: k}, as: p}
+      - join: {with: payments, on: {of: order, k: k}, per_batch: true, as: p}
       - set: {o: text, p: p.by}
       - group_by: [o, p]
       - aggregate: {n: count()}
@@ -324,7 +324,11 @@ func TestJoinsThatCannotBe(t *testing.T) {
 		"{with: paymnts, on: {id: order}, as: p}":                                     "there is no source or stream paymnts",
 		"{with: payments, on: {id: order}}":                                           "join needs as",
 		"{with: payments, kind: anti, on: {id: order}, as: p}":                        "leave it out",
-		"{with: payments, on: {idd: paid_at}, as: p}":                                 "",
+		"{with: payments, on: {idd: paid_at}, per_batch: true, as: p}":                "",
+		"{with: payments, on: {id: order}, as: p}":                                    "this join of orders and payments does not say how far apart",
+		"{with: orders, on: {id: id}, as: p}":                                         "",
+		"{with: orders, on: {id: id}, per_batch: false, as: p}":                       "add unbounded: true",
+		"{with: payments, on: {id: order}, within: 1h, per_batch: true, as: p}":       "is not within a batch",
 		"{with: payments, on: {id: paid_at}, as: p}":                                  "paid_at is a timestamp, and id, which it must equal, a string",
 		"{with: notes, on: {id: order}, within: 1h, as: p}":                           "a join within a duration needs event time, and source notes",
 		"{with: payments, kind: outer, on: {id: order}, as: p}":                       "outer",

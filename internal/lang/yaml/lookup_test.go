@@ -315,7 +315,7 @@ func TestAliasesDontLeak(t *testing.T) {
 	if err := os.WriteFile(path, []byte(person+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	const join, static = "join: {with: people, on: {who: id}, as: p}", "lookup: {state: fixed, key: who, as: p}"
+	const join, static = "join: {with: people, on: {who: id}, per_batch: true, as: p}", "lookup: {state: fixed, key: who, as: p}"
 	for _, steps := range [][2]string{{join, join}, {join, "lookup: {state: person, key: who, as: p}"}, {static, static}} {
 		build := parsed(t, fmt.Sprintf(lookupHead+`
 states:

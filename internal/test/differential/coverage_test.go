@@ -21,7 +21,8 @@ var elsewhere = map[string]string{
 	"engine.Query": "TestQuery", "engine.WindowQuery": "TestWindowQuery", "engine.Latest": "TestLatestOrder",
 	"engine.Retention": "TestWindowsAreDroppedAfterTheirRetention",
 	"engine.FlatMap":   "ExampleFlatMap", "engine.Merge": "TestOrderOfMergedSources", "Delete": "TestPartitionPersist",
-	"engine.MultiJoin": "TestMultiJoinAgainstModel", "engine.At": "TestWindowQuery", "engine.Call": "ExampleCall",
+	"engine.BatchMultiJoin": "TestMultiJoinAgainstModel",
+	"engine.MultiJoin":      "TestSideOfAnotherJoin", "engine.At": "TestWindowQuery", "engine.Call": "ExampleCall",
 	"Ask": "TestAsk", "AskSnapshot": "TestQuery", "engine.UpdateByKey": "ExampleUpdateByKey",
 	"engine.UpdateInTimeOrder": "", // package backlog generates it
 	"engine.AdvanceWhenIdle":   "", // package quiet runs it with a real clock

@@ -219,7 +219,7 @@ func (p *pipeline) batchJoin(in relation) {
 		s = engine.BatchAntiJoin(a, b, key, key)
 	}
 	query := j.query("coalesce(l.batch, r.batch),", j.left.name, j.right.name, "l.batch = r.batch")
-	p.add(j.untimed(), engine.Inserts(s), withBatch+query, in.name, j.steps("")...)
+	p.add(j.untimed(), engine.Inserts(s), withBatch+query, in.name, j.steps(", per_batch: true")...)
 }
 
 // intervalJoin emits a pair with its later row, and an unmatched row when the watermark has passed its deadline.

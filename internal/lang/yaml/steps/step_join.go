@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
@@ -25,7 +26,7 @@ func joinField() *setting.Field {
 	return &setting.Field{
 		Name: "join", Kind: setting.Object, Operator: true,
 		Doc: "Joins with another source, stream or table on equal fields: across all rows (`unbounded`), by event " +
-			"time (`within`, `between`, `window`), or by default within a batch. The other row's fields are " +
+			"time (`within`, `between`, `window`), or within a batch (`per_batch`). The other row's fields are " +
 			"`as.field`, null if an outer join has no match.",
 		Fields: append([]*setting.Field{
 			{Name: "with", Kind: setting.Name, Required: true, Doc: "The right input: a source or stream."},
@@ -50,7 +51,7 @@ func joinField() *setting.Field {
 					"decides which rows are unmatched. Needs `as`, and a join that is not within a batch.",
 			},
 			{
-				Name: "within", Kind: setting.Duration, Default: "none: same batch", Example: "within: 24h",
+				Name: "within", Kind: setting.Duration, Default: "none", Example: "within: 24h",
 				Doc: "The maximum event time difference, in either direction. Rows are buffered in a state until the " +
 					"watermark rules out a match. Rows older than the watermark are late.",
 			},
@@ -64,6 +65,11 @@ func joinField() *setting.Field {
 			{
 				Name: "unbounded", Kind: setting.Bool, Default: "false",
 				Doc: "Keeps both sides' rows until they are retracted, like a SQL join. Both inputs may be updating.",
+			},
+			{
+				Name: "per_batch", Kind: setting.Bool, Default: "`true` for two branches of one source",
+				Doc: "Matches only rows that are in the same batch, as in Trident. Rows of different sources share a " +
+					"batch only by chance.",
 			},
 			{
 				Name: "as", Kind: setting.FieldName, Default: "none, with `anti` and `semi` unless there is a `where`",
@@ -134,6 +140,8 @@ func parseJoin(b *modeler, st *stepDecl, _ *setting.Node) stepOp {
 		b.Add(n.Get("retention").KeyAt, "use ttl in an unbounded join", "retention needs within, between or window")
 	case s.unbounded && s.interval != nil:
 		b.Add(s.interval.KeyAt, "remove one of them", "a join is either unbounded or within a duration")
+	case s.isPerBatch() && s.keepsRows():
+		b.Add(n.Get("per_batch").KeyAt, "remove it", "a join that keeps its rows is not within a batch")
 	case s.ttl.After != nil && !s.unbounded:
 		b.Add(s.ttl.After.KeyAt, "add unbounded: true, or leave it out", "only an unbounded join has a ttl")
 	case s.kind == "semi" && !s.unbounded:
@@ -217,6 +225,22 @@ func (s *joinStep) pairs() bool { return s.kind != "anti" && s.kind != "semi" }
 
 // keepsRows reports whether the join has a state.
 func (s *joinStep) keepsRows() bool { return s.interval != nil || s.unbounded }
+
+// isPerBatch reports whether the file asks for a join within a batch.
+func (s *joinStep) isPerBatch() bool { return s.n.Get("per_batch").Str() == "true" }
+
+// checkReach refuses a join that would match only within a batch, unless that is asked for or all rows come from one
+// source.
+func (s *joinStep) checkReach(c *typeChecker) {
+	if s.keepsRows() || s.isPerBatch() {
+		return
+	}
+	const remedy = "add unbounded: true to match all rows, within: 1h to match by event time, " +
+		"or per_batch: true to match only rows that happen to be in the same batch"
+	if sources := c.Builder.Of(s.operator).Sources; len(sources) > 1 || s.n.Has("per_batch") {
+		c.Add(s.at, remedy, "this join of %s does not say how far apart its rows may be", phrase.And(sources))
+	}
+}
 
 func (s *joinStep) text() string { return s.baseText() + s.matchText() }
 
@@ -386,6 +410,7 @@ func (s *joinStep) checkResults(c *typeChecker) {
 	} else {
 		e = c.Builder.AfterShuffle(s.operator, s.alias, c.m.namedAfter(s.stepDecl))
 	}
+	s.checkReach(c)
 	for _, x := range s.exprs {
 		s.operator.Condition = c.Condition(x, "where", e)
 		if names := x.Parsed.BatchFunctions(); len(names) > 0 {

@@ -5,13 +5,13 @@ sources:
 states:
   t: {latest: {from: b, key: k}}
 streams:
-  joined: {from: a, steps: [{join: {with: b, on: {k: k}, as: p}}]}
+  joined: {from: a, steps: [{join: {with: b, on: {k: k}, per_batch: true, as: p}}]}
   grouped: {from: joined, steps: [{group_by: [p.g]}, {aggregate: {n: count()}}]}
   kept: {from: joined, steps: [{keep: [p.kept]}, {aggregate: {n: count()}}]}
   sorted: {from: joined, steps: [{sort: [p.s desc]}, {aggregate: {all: collect(k)}}]}
   once: {from: joined, steps: [{distinct: [p.d]}, {aggregate: {n: count()}}]}
-  again: {from: joined, steps: [{join: {with: a, on: {p.o: k}, as: q}}, {aggregate: {all: collect(q.k)}}]}
-  nested: {from: a, steps: [{join: {with: joined, on: {k: k}, as: q}}, {aggregate: {all: sum(q.p.e)}}]}
+  again: {from: joined, steps: [{join: {with: a, on: {p.o: k}, per_batch: true, as: q}}, {aggregate: {all: collect(q.k)}}]}
+  nested: {from: a, steps: [{join: {with: joined, on: {k: k}, per_batch: true, as: q}}, {aggregate: {all: sum(q.p.e)}}]}
   looked: {from: a, steps: [{lookup: {state: t, key: k, as: p}}, {group_by: [p.l]}, {aggregate: {n: count()}}]}
 tests:
   - name: any step may name an undeclared field of the other row
