@@ -48,6 +48,9 @@ func Aggregate[K comparable, T any](g Grouped[K, T], name string, a agg.Aggregat
 		return s
 	}
 	windows := g.windows.settings()
+	if windows != nil {
+		windows = new(*windows) // the aggregates of a group can get different retentions
+	}
 	lists := !a.Exact() && a.Err() == nil && !aggcell.HasCombine(a.Columns()) && aggcell.HasLists(zero(a))
 	mergeable := a.Exact() || lists && aggcell.Appendable(zero(a))
 	e := aggregate.Persistent{
@@ -58,6 +61,8 @@ func Aggregate[K comparable, T any](g Grouped[K, T], name string, a agg.Aggregat
 	}.Exchange(name)
 	if windows == nil {
 		e.Deletable = &plan.Deletable{State: name}
+	} else if !g.windows.hasRetention {
+		p.openRetentions = append(p.openRetentions, openRetention{e, windows})
 	}
 	s.exchange = e
 	p.orderOf(e).Emits = windows.ClosingOrder()

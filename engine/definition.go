@@ -27,6 +27,7 @@ type trail struct {
 	id         stepID // the step whose version applies here; zero if there is none
 	storedRows bool   // an updating stream starts here, at the rows of state
 	inserts    bool   // an updating stream starts here, at values that are never retracted
+	passesAll  bool   // the operator is known to take or to forward each value
 }
 
 // downstream returns the trail of a stream that an operator derives from t.
@@ -137,6 +138,7 @@ func (p *Pipeline) roles() plan.Roles {
 func (p *Pipeline) definition() *plan.Definition {
 	d := &plan.Definition{States: p.defined, Tables: p.tables, Flows: p.flows, Roles: p.roles()}
 	p.defineVersions(d.Roles)
+	p.defineRetentions(d)
 	d.ShadowedColumns = map[string][]string{}
 	for _, s := range p.sinks {
 		d.ShadowedColumns[s.plan.Name] = s.shadowed

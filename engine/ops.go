@@ -8,6 +8,7 @@ import (
 func Map[T, U any](s Stream[T], f func(T) U) Stream[U] {
 	out := derive[U](s)
 	out.n.named(s.p, "map", "")
+	out.trail.passesAll = true
 	s.p.watch(&out.n.step, probe.Func1(&f))
 	attach(s, func(b *builder) push[T] {
 		step := out.n.step
@@ -29,6 +30,7 @@ func Map[T, U any](s Stream[T], f func(T) U) Stream[U] {
 func TryMap[T, U any](s Stream[T], f func(b *Batch, v T) (U, error)) Stream[U] {
 	out := derive[U](s)
 	out.n.named(s.p, "map", "")
+	out.trail.passesAll = true
 	s.p.watch(&out.n.step, probe.Try2(&f))
 	attach(s, func(b *builder) push[T] {
 		step := out.n.step
@@ -186,6 +188,7 @@ func (s Stream[T]) Peek(f func(b *Batch, v T)) Stream[T] {
 		f(b, v)
 		return true, nil
 	})
+	out.trail.passesAll = true
 	out.n.step = "peek" // without a number: it must not rename the steps after it
 	s.p.watch(&out.n.step, probe.Void2(&f))
 	return out

@@ -67,6 +67,7 @@ type Pipeline struct {
 	memory    int64
 
 	rejectedRetention time.Duration
+	openRetentions    []openRetention
 
 	savepoints plan.Savepoints
 	migration  *plan.Migration
@@ -353,6 +354,7 @@ func (p *Pipeline) compilePlan() (*plan.Plan, error) {
 	if len(errs) > 0 {
 		return nil, fmt.Errorf("pipeline %s: %w", p.name, errors.Join(errs...))
 	}
+	p.chooseRetentions()
 	sources := slices.Clone(p.sources)
 	slices.SortFunc(sources, func(a, b *sourceDef) int { return strings.Compare(a.plan.ID, b.plan.ID) })
 	at := map[*sourceDef]int{}

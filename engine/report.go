@@ -72,7 +72,7 @@ func (r *report) aggregate(name string, from *trail, w *plan.Windows, columns []
 	add(w.ByEventTime(), lateByBatches)
 	add(w != nil && w.Shape.BatchTime(), "the windows go by batch time")
 	add(w != nil && w.Shape.Kind() == window.OfCount, arrivalOrder)
-	add(w != nil, "rows are dropped when the window's retention ends")
+	add(w != nil, windowsExpire)
 	for _, c := range columns {
 		switch f := aggfunc.OfColumn(c); {
 		case f == nil || f.Order == aggfunc.Arrival: // nothing is known about the user's own aggregators

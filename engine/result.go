@@ -123,6 +123,7 @@ func results[R any, K comparable](s *State[K], what string, kind plan.Emit) Stre
 	}
 	s.stage(step)
 	out.trail.state = s.name
+	out.trail.passesAll = true
 	rowKind := keyedwindow.Update
 	if kind == plan.EmitCloses {
 		rowKind = keyedwindow.Final

@@ -145,6 +145,7 @@ func From[T any](p *Pipeline, id string, src emitter.Source, dec codec.Decoder[T
 // number.
 func Merge[T any](first Stream[T], others ...Stream[T]) Stream[T] {
 	out := derive[T](first)
+	out.trail.passesAll = true
 	forward := func(b *builder) push[T] { return out.n.build(b) }
 	attach(first, forward)
 	for _, s := range others {

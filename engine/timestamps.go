@@ -50,6 +50,7 @@ const UnsetLateness time.Duration = math.MinInt64
 func (s Stream[T]) EventTime(f func(T) time.Time, lateness time.Duration, opts ...TimeOption) Stream[T] {
 	out := derive[T](s)
 	out.timed = true
+	out.trail.passesAll = true
 	if !declareEventTime(s.flow, lateness, opts) {
 		return out
 	}

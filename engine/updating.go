@@ -118,6 +118,7 @@ func follow[R any](s *stateRows, decode func(stateRow) (R, error)) Updating[R] {
 	s.stage(step)
 	s.storesResults()
 	out.trail.storedRows = true
+	out.trail.passesAll = true
 	from := newProducer(s.exchange, slices.Index(s.p.exchanges, s.exchange), rows.Schema.Key)
 	from.windowed, out.trail.state = s.keyed != nil || rows.Schema.Window != nil, s.name
 	s.p.report.updating(s.name, columnNames(rows.Schema.Key))
@@ -204,6 +205,7 @@ func NewValues[T any](u Updating[T]) Stream[T] {
 // convert is a Map that cannot fail and is not a step of the plan.
 func convert[T, U any](s Stream[T], f func(T) U) Stream[U] {
 	out := derive[U](s)
+	out.trail.passesAll = true
 	attach(s, func(b *builder) push[T] {
 		next := out.n.build(b)
 		return func(rc *rec, v T) { next(rc, f(v)) }

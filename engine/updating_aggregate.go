@@ -30,6 +30,7 @@ func AggregateAllRows[T any](u Updating[T], name string, measures ...Measure[T])
 
 func aggregateRows[K comparable, T any](g GroupedRows[K, T], name string, total bool, measures []Measure[T]) *State[K] {
 	o := newOperator(name, inputOf(g.u.s))
+	o.trail.passesAll = true
 	p := o.p
 	s := &State[K]{key: g.codec}
 	s.stateRows = stateRows{p: p, name: name, sources: o.sources, timed: o.timed, trail: o.trail}

@@ -73,6 +73,7 @@ func changesOf[T any](
 		o.p.errorf("%s: %w", o.name, err)
 		return outputOf[Change[T]](o)
 	}
+	o.trail.passesAll = true
 	step := "changes"
 	insert := OpInsert
 	rows := storedColumns[T]("row")

@@ -61,10 +61,15 @@ func AggregateWindows[K comparable, T any](
 	for _, role := range statesOfAggregate {
 		p.define(o.trail, role.Of(name))
 	}
+	o.trail.passesAll = true
 	if w.windows.ByEventTime() {
 		p.ageRows(o.e.OwnState(), o.sources)
 		p.timed[s.exchange.OwnState()] = o.sources
 		p.describe("  windows of %s are kept %s", name, w.windows.Retention)
+		if !w.hasRetention {
+			p.lines[len(p.lines)-1] = "  windows of " + name + " have the default retention"
+			p.openRetentions = append(p.openRetentions, openRetention{s.exchange, &w.windows})
+		}
 		p.report.dependsOnBatches(&name, lateByBatches)
 	}
 	p.report.countsUpdates(name, o.trail)
@@ -99,8 +104,9 @@ func AggregateWindows[K comparable, T any](
 
 // RowWindows are the windows of [AggregateWindows]. [WindowsBy] makes them.
 type RowWindows[T any] struct {
-	windows plan.Windows
-	at      func(T) time.Time
+	windows      plan.Windows
+	hasRetention bool // the user has set it
+	at           func(T) time.Time
 }
 
 // WindowsBy returns the windows for [AggregateWindows]. The function at returns the time of a row, and the row belongs
@@ -110,7 +116,7 @@ func WindowsBy[T any](at func(T) time.Time, w window.Windows, opts ...WindowOpti
 	for _, o := range opts {
 		o(&set)
 	}
-	return RowWindows[T]{plan.Windows{Shape: w, Retention: set.retention}, at}
+	return RowWindows[T]{plan.Windows{Shape: w, Retention: set.retention}, set.hasRetention, at}
 }
 
 func (w RowWindows[T]) check(sources []*sourceDef) error {

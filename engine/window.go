@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -13,8 +14,9 @@ import (
 // windows holds the window settings of a Grouped.
 type windows[T any] struct {
 	plan.Windows
-	time *state.Window // the cached result of Windows.Fixed
-	late lateValues[T]
+	hasRetention bool          // the user has set it
+	time         *state.Window // the cached result of Windows.Fixed
+	late         lateValues[T]
 }
 
 // lateValues is the destination of the values that are too late for their windows.
@@ -47,14 +49,22 @@ func (l *lateValues[T]) handling(s *stateRows) aggregate.LateRows {
 // WindowOption is a setting of a windowed group.
 type WindowOption func(*windowSettings)
 
-type windowSettings struct{ retention time.Duration }
+type windowSettings struct {
+	retention    time.Duration
+	hasRetention bool
+}
 
-// DefaultRetention is the default of [Retention].
+// DefaultRetention is the default of [Retention] for a state whose results all reach a sink or another state.
 const DefaultRetention = plan.DefaultRetention
 
 // Retention sets how long a window's rows are kept after it has closed. The duration is measured in batch time, except
 // that sessions in event time measure it by the watermark.
-func Retention(d time.Duration) WindowOption { return func(w *windowSettings) { w.retention = d } }
+//
+// Without it, closed windows stay indefinitely. If a sink or another state receives all results, with no step such as a
+// filter in between, they stay for [DefaultRetention].
+func Retention(d time.Duration) WindowOption {
+	return func(w *windowSettings) { *w = windowSettings{retention: d, hasRetention: true} }
+}
 
 // GroupByWindow groups values by window and key. Tumbling, sliding and session windows use event time unless w has
 // ByBatchTime. Count windows need no time. name is the key's column name, as for [GroupBy], and may be empty.
@@ -71,7 +81,7 @@ func GroupByWindow[K comparable, T any](s Stream[T], w window.Windows, key func(
 	for _, o := range opts {
 		o(&set)
 	}
-	g.windows = &windows[T]{Windows: plan.Windows{Shape: w, Retention: set.retention}}
+	g.windows = &windows[T]{Windows: plan.Windows{Shape: w, Retention: set.retention}, hasRetention: set.hasRetention}
 	if !s.timed && g.windows.ByEventTime() {
 		s.p.errorf("GroupByWindow: the stream has no event time; call EventTime on each of its sources, and group before any BatchAggregate")
 	}
@@ -84,10 +94,13 @@ func GroupByWindow[K comparable, T any](s Stream[T], w window.Windows, key func(
 		return g
 	}
 	g.windows.time = g.windows.Fixed()
+	line := fmt.Sprintf("  window %s", w)
 	if g.windows.Simple() {
-		s.p.describe("  window of %s, offset %s, kept %s", time.Duration(w.Size()), time.Duration(w.OffsetNanos()), set.retention)
-	} else {
-		s.p.describe("  window %s, kept %s", w, set.retention)
+		line = fmt.Sprintf("  window of %s, offset %s", time.Duration(w.Size()), time.Duration(w.OffsetNanos()))
+	}
+	s.p.describe("%s, kept %s", line, set.retention)
+	if !set.hasRetention { // it is chosen later, for each state
+		s.p.lines[len(s.p.lines)-1] = line
 	}
 	return g
 }

@@ -30,6 +30,9 @@ type Definition struct {
 	Reads map[string][]string `json:"-"`
 	// Types has the shapes of the Go types that are stored. Package definition stores it beside the other fields.
 	Types GoTypes `json:"-"`
+	// ForwardedWindows names the states in YAML or Go that have DefaultRetention, because the user has set none. It is
+	// not stored.
+	ForwardedWindows []string `json:"-"`
 	// Replicas lists the tables that are copied from a database. It is not stored.
 	Replicas []Replica `json:"-"`
 	// Flows are sorted by name.
@@ -253,6 +256,8 @@ type StateDefinition struct {
 	// SQL must. It cannot start empty once the sources have been read from, and a change to its steps requires a
 	// rebuild.
 	NeedsAllInput bool `json:"whole,omitempty"`
+	// KeepsWindows says that the state has UnlimitedRetention, because the user has set none.
+	KeepsWindows bool `json:"keeps_windows,omitempty"`
 	// IndexOf names the view if the state is that of an Index. Such a state is always filled from the view's rows.
 	IndexOf string `json:"index_of,omitempty"`
 }

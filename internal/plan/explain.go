@@ -226,6 +226,10 @@ func (p *Plan) explainGrowth(x *Explanation) {
 		}
 		s := &e.Rows().Schema
 		switch collects := slices.ContainsFunc(s.Values, aggfunc.HoldsLongList); {
+		case p.keepsWindows(s.Name) && p.InSQL:
+			grows(s, "grows with the number of windows; to limit it, set window_retention")
+		case p.keepsWindows(s.Name):
+			grows(s, "grows with the number of windows; to limit it, set their retention")
 		case e.Process() != nil:
 			if g, ok := e.NewOperator().(Growing); ok {
 				grows(s, g.Grows(len(e.OwnState().Schema.Key) > 0))
@@ -242,16 +246,33 @@ func (p *Plan) explainGrowth(x *Explanation) {
 	}
 }
 
+// keepsWindows reports whether a state that is not a companion has StateDefinition.KeepsWindows.
+func (p *Plan) keepsWindows(name string) bool {
+	if p.Definition == nil || p.Definition.Roles.IsCompanion(name) {
+		return false
+	}
+	s := p.Definition.State(name)
+	return s != nil && s.KeepsWindows
+}
+
+// KeptFor says how long the rows of a window are kept. from says how a limited retention is measured.
+func KeptFor(retention time.Duration, from string) string {
+	if retention == UnlimitedRetention {
+		return "indefinitely"
+	}
+	return Duration(retention) + " " + from
+}
+
 // AfterClosing says how long the rows of a window in event time are kept.
 func AfterClosing(retention time.Duration) string {
-	return Duration(retention) + " of batch time after the window has closed"
+	return KeptFor(retention, "of batch time after the window has closed")
 }
 
 func keptText(s *state.Schema, says string) string {
 	switch {
 	case says != "":
 	case s.Window != nil && s.Window.ByBatch:
-		says = Duration(time.Duration(s.Window.Retention)) + " after the window has closed"
+		says = KeptFor(time.Duration(s.Window.Retention), "after the window has closed")
 	case s.Window != nil:
 		says = AfterClosing(time.Duration(s.Window.Retention))
 	default:

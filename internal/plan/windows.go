@@ -2,6 +2,7 @@ package plan
 
 import (
 	"encoding/json"
+	"math"
 	"time"
 
 	"github.com/tridentd/tridentd/state"
@@ -83,8 +84,13 @@ func (w *Windows) UnmarshalJSON(text []byte) error {
 	return w.Shape.Validate()
 }
 
-// DefaultRetention is how long the rows of a window are kept after it has closed, in batch time.
-const DefaultRetention = 7 * 24 * time.Hour
+// These are the retentions of closed windows if the user sets none.
+const (
+	// DefaultRetention is for windows whose results a sink or another state receives.
+	DefaultRetention = 7 * 24 * time.Hour
+	// UnlimitedRetention is for windows of which the state has the only copy.
+	UnlimitedRetention time.Duration = math.MaxInt64
+)
 
 // HasTimeWindows reports whether the exchange aggregates in tumbling, sliding or session windows.
 func (e *Exchange) HasTimeWindows() bool {

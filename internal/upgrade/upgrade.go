@@ -61,6 +61,8 @@ type Finding struct {
 	Incomplete []string
 	// Sinks have written their rows differently.
 	Sinks []string
+	// Retimed are states whose rows are right, and only need new timers. Nothing that is computed from them is affected.
+	Retimed []string
 
 	// Refusal is set if no remedy may be applied without the user. It stops a run, unless a migration rebuilds,
 	// converts or drops what the finding names. The store still answers queries.
@@ -68,7 +70,9 @@ type Finding struct {
 }
 
 // Names lists the states, sources, queries and sinks of the finding.
-func (f *Finding) Names() []string { return slices.Concat(f.States, f.Sources, f.Queries, f.Sinks) }
+func (f *Finding) Names() []string {
+	return slices.Concat(f.States, f.Sources, f.Queries, f.Sinks, f.Retimed)
+}
 
 // step handles one difference between an earlier release and this one.
 type step struct {

@@ -73,6 +73,7 @@ func Assess(c Change) *Plan {
 		a.assessFollowers()
 		a.assessDiscarded()
 		a.assessColumns()
+		a.assessRetention()
 	}
 	return a.plan
 }

@@ -52,8 +52,9 @@ func (c *Change) request(r *plandiff.Resolution, d plandiff.Decisions) fillplan.
 	if c.Plan.RowFiller != nil {
 		q.Operators = c.Plan.RowFiller.Operators()
 	}
+	q.WholeWindows = c.wholeWindows(is, r)
 	for _, o := range q.Operators {
-		if c.needsOnlyRetained(is, o) {
+		if c.needsOnlyRetained(is, o, q.WholeWindows) {
 			q.Recent = append(q.Recent, o.Name)
 		}
 	}
@@ -74,13 +75,17 @@ func (c *Change) request(r *plandiff.Resolution, d plandiff.Decisions) fillplan.
 		q.Losses = []fillplan.Loss{changeplan.TrimmedLedger}
 	}
 	q.Unread = c.unreadSources(r)
-	q.WholeWindows = c.wholeWindows(is, r)
 	return q
 }
 
 // needsOnlyRetained reports whether an operator belongs to fillplan.Request.Recent. A view that has kept all its windows
 // so far does not, because it may have their only copy. The destination of a sink keeps them in any case.
-func (c *Change) needsOnlyRetained(is *plan.Definition, o plan.FillOperator) bool {
+// whole names the states that have dropped no window.
+func (c *Change) needsOnlyRetained(is *plan.Definition, o plan.FillOperator, whole []string) bool {
+	mayLackWindows := func(producer string) bool { return !slices.Contains(whole, producer) }
+	if own := is.State(o.Name); own != nil && own.KeepsWindows && slices.ContainsFunc(o.Rows, mayLackWindows) {
+		return false
+	}
 	return o.Forgets && (plandiff.Forgets(&c.Was, o.Name) || is.Roles.Is(o.Name, plan.RoleSink) || !Holds(c.Stored)(o.Name))
 }
 

@@ -94,7 +94,7 @@ func (c *Change) noteStoredInput(is *plan.Definition) {
 		isGone := func(producer string) bool {
 			results := operators[producer].Results
 			isInView := slices.ContainsFunc(x.Views[producer], func(view string) bool { return c.reads(s.Query, view) })
-			hasWindows := results == plan.RetainedWindows && (slices.Contains(whole, producer) || c.needsOnlyRetained(is, x))
+			hasWindows := results == plan.RetainedWindows && (slices.Contains(whole, producer) || c.needsOnlyRetained(is, x, whole))
 			return !isInView && results != plan.AllResults && !hasWindows
 		}
 		needsPast := x.FromRows == plan.NeverFromRows || len(x.Past)+len(x.Sources) > 0

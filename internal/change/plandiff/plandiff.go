@@ -253,6 +253,7 @@ func (c *comparison) states() {
 			c.add(Difference{Kind: State, Name: name, Aspect: "removed", Was: schemaText(&w.Schema), States: []string{name}, Means: "its rows are kept, and nothing changes them any more"})
 		default:
 			c.schema(c.withoutEditedColumns(w, i))
+			c.keyedRetention(w, i)
 			c.operator(w, i)
 			c.retraction(name)
 			c.paths(w, i)
@@ -418,8 +419,19 @@ func (c *comparison) schema(was, is *plan.StateDefinition) {
 	}
 	if w, i := was.Schema.Window, is.Schema.Window; w != nil && i != nil && w.Retention != i.Retention {
 		c.add(Difference{
-			Kind: State, Name: name, Aspect: "retention", Was: durationText(w.Retention), Is: durationText(i.Retention), States: []string{name},
+			Kind: State, Name: name, Aspect: "retention", Was: retentionText(w.Retention), Is: retentionText(i.Retention), States: []string{name},
 			Means: "it counts from now on",
+		})
+	}
+}
+
+// keyedRetention reports sessions and count windows that begin to expire by default. Their schemas have no retention.
+func (c *comparison) keyedRetention(was, is *plan.StateDefinition) {
+	name := is.Schema.Name
+	if is.Schema.Window == nil && was.KeepsWindows && slices.Contains(c.is.ForwardedWindows, name) {
+		c.add(Difference{
+			Kind: State, Name: name, Aspect: "retention", States: []string{name}, Means: "it counts from now on",
+			Was: retentionText(int64(plan.UnlimitedRetention)), Is: retentionText(int64(plan.DefaultRetention)),
 		})
 	}
 }

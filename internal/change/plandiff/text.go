@@ -135,3 +135,10 @@ func formOf(s *state.Schema) string {
 }
 
 func durationText(ns int64) string { return time.Duration(ns).String() }
+
+func retentionText(ns int64) string {
+	if time.Duration(ns) == plan.UnlimitedRetention {
+		return "unlimited"
+	}
+	return durationText(ns)
+}

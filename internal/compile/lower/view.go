@@ -6,6 +6,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // Store adds the operator that keeps the results of a query in the state of the query's name. The state's key is the
@@ -22,6 +23,9 @@ func (l *Lowerer) Store(r *Result) *rel.View {
 		}
 	}
 	v := &rel.View{Shuffle: rel.Shuffle{Exchange: rel.Exchange{Name: name, Stream: name, State: &rel.State{Name: name}}}}
+	if r.Forgets > 0 && l.WindowRetention == 0 { // the view may have the only copy of its closed windows
+		r.Forgets = plan.UnlimitedRetention
+	}
 	v.Forgets = r.Forgets
 	v.KeepsScales = len(columns) > len(values)
 	if v.KeepsScales {

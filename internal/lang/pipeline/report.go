@@ -73,7 +73,8 @@ func (b *Binder) OperatorCauses(op rel.Operator) (causes []string) {
 		add(w != nil && w.Shape.BatchTime(), "the windows go by batch time")
 		counts := w != nil && w.Shape.Kind() == window.OfCount
 		add(counts && !b.Builder.Retracted(op), arrivalOrder)
-		add(w != nil && (!counts || !b.Builder.Retracted(op)), "rows are dropped when the window's retention ends")
+		expires := w != nil && w.Retention != plan.UnlimitedRetention
+		add(expires && (!counts || !b.Builder.Retracted(op)), "rows are dropped when the window's retention ends")
 		for _, v := range op.Values {
 			if !b.Builder.Retracted(op) {
 				causes = append(causes, functionCauses(v, b.Builder.Retracts(op))...)

@@ -21,7 +21,7 @@ const (
 
 func windowRetentionField() *setting.Field {
 	return &setting.Field{
-		Name: "window_retention", Kind: setting.Duration, Default: "7d", Min: 1,
+		Name: "window_retention", Kind: setting.Duration, Default: "7d; unlimited for a view", Min: 1,
 		Doc: "How long an aggregate keeps a window after it has closed. So does a view or a sink with emit = 'updates'.",
 	}
 }

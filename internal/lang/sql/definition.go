@@ -40,6 +40,7 @@ func (s *script) Define(d *plan.Definition) {
 		id := plan.Identity{Role: plan.RoleOperator}
 		if i := slices.IndexFunc(s.queries, func(q *query) bool { return op == q.view }); i >= 0 {
 			def.Paths = s.queries[i].paths
+			def.KeepsWindows = op.Base().Forgets == plan.UnlimitedRetention
 			id.Role = plan.RoleNamed
 		}
 		stored.Of(s.binder.Stage(op)).Define(d, def, id)

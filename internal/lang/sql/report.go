@@ -96,7 +96,7 @@ func (s *script) reportQueries() {
 		if !q.root.AppendOnly() {
 			kind = "updating, " + q.keyText()
 		}
-		if q.result.Forgets > 0 {
+		if q.result.Forgets > 0 && q.result.Forgets != plan.UnlimitedRetention {
 			kind += ", and the store keeps each for " + plan.AfterClosing(q.result.Forgets)
 		}
 		s.binder.Report.Streams = append(s.binder.Report.Streams, plan.Remark{What: q.Name, Says: kind})

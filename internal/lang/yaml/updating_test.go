@@ -244,13 +244,13 @@ table: updating, keyed by (k)
 state a: grows with the number of keys and values, because min() keeps every value
 state b.top: grows with the number of input rows
 state d: grows with the number of input rows
+state g: grows with the number of windows; to limit it, set their retention
 f step 1 (sort): takes each update as a new row
 b step 2 (set): now() depends on the batch
 e step 1 (over): which rows are late depends on when the watermark advances
 e step 2 (lookup): finds the row of table as the current batch leaves it
 f step 1 (sort): works on each batch separately
 g step 2 (aggregate): depends on the order in which rows of different partitions arrive
-g step 2 (aggregate): rows are dropped when the window's retention ends
 latest table: rows expire between batches (ttl)
 latest table: which row of a key is kept depends on the order in which rows of different partitions arrive
 f step 1 (sort) takes each update of a as a new row, so its result depends on batch boundaries

@@ -17,6 +17,9 @@ const (
 	DropLate                    // discard them: another operator over the same rows forwards them
 )
 
+// keyedKind names the operators of sessions and count windows in their stored settings.
+const keyedKind = "keyed windows"
+
 // Persistent describes a persistent aggregate, with or without windows. Both front ends compile to it.
 type Persistent struct {
 	// Aggregate combines cells. If its Update is nil, the first delta is the value and later ones are merged into it.
@@ -70,7 +73,7 @@ func (a Persistent) Exchange(name string) *plan.Exchange {
 	}
 	if a.Windows.Keyed() {
 		e.Kind = &plan.Process{
-			State: &plan.State{Schema: open, Settings: plan.SettingsOf("keyed windows", a.operator(0))}, Output: rows,
+			State: &plan.State{Schema: open, Settings: plan.SettingsOf(keyedKind, a.operator(0))}, Output: rows,
 			NewOperator: func() plan.Operator { return a.operator(rows.Emit) },
 		}
 		if a.Windows.Shape.Kind() == window.OfSession {
@@ -105,5 +108,15 @@ func (a Persistent) operator(emit plan.Emit) plan.Operator {
 	return &keyedwindow.Session{
 		Aggregate: a.Aggregate, Step: a.Step, Gap: shape.Size(), Retention: retention, ByBatch: shape.BatchTime(),
 		Emit: emit, SendLate: late == ForwardLate, DropLate: late == DropLate, UniqueStarts: a.UniqueStarts,
+	}
+}
+
+// KeepWindows gives plan.UnlimitedRetention to an exchange that has been built with the windows w.
+func KeepWindows(e *plan.Exchange, w *plan.Windows) {
+	w.Retention = plan.UnlimitedRetention
+	if fixed := e.Rows().Schema.Window; fixed != nil {
+		fixed.Retention = int64(w.Retention)
+	} else if own := e.OwnState(); own.Settings != nil {
+		own.Settings = plan.SettingsOf(keyedKind, e.NewOperator())
 	}
 }

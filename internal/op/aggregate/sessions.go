@@ -434,5 +434,5 @@ func (*sessions) Waits(val []byte) (count, until int64, err error) {
 
 // DescribeRetention implements plan.RetentionDescriber.
 func (o *sessions) DescribeRetention() (waiting, output string) {
-	return "the rows of a session while it is open", plan.Duration(time.Duration(o.retention)) + " after the session has closed"
+	return "the rows of a session while it is open", plan.KeptFor(time.Duration(o.retention), "after the session has closed")
 }

@@ -94,7 +94,7 @@ func (o *windowed) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byt
 			return nil, false, err
 		}
 	}
-	dropAt := opstate.Plus(end, o.window.Retention)
+	dropAt := opstate.Plus(end, int64(o.retention()))
 	if g.group.rows == 0 || dropAt <= c.Now {
 		g.clear()
 		return nil, false, nil
@@ -102,6 +102,14 @@ func (o *windowed) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byt
 	g.save()
 	o.val = append(enc.AppendVarint(o.val[:0], dropAt), g.val...)
 	return o.val, true, nil
+}
+
+// retention returns how long a group is kept. Results that stay indefinitely do not need their accumulators.
+func (o *windowed) retention() time.Duration {
+	if retention := time.Duration(o.window.Retention); retention != plan.UnlimitedRetention {
+		return retention
+	}
+	return plan.DefaultRetention
 }
 
 func (o *windowed) emit(c *plan.KeyContext, key []byte) error {
@@ -119,5 +127,5 @@ func (*windowed) Wake(val []byte) int64 { return opstate.WakeAt(enc.NewReader(va
 
 // DescribeRetention implements plan.RetentionDescriber.
 func (o *windowed) DescribeRetention() (waiting, output string) {
-	return "until " + plan.Duration(time.Duration(o.window.Retention)) + " after the end of the window", ""
+	return "until " + plan.Duration(o.retention()) + " after the end of the window", ""
 }

@@ -2,6 +2,7 @@ package keyedwindow
 
 import (
 	"encoding/binary"
+	"math"
 	"slices"
 	"time"
 
@@ -53,6 +54,7 @@ func (o *Count) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]byt
 	if err := o.detach(c, key); err != nil {
 		return nil, false, err
 	}
+	o.followRetention(c.Now)
 	for _, d := range deltas {
 		var err error
 		if o.Custom != nil {
@@ -148,17 +150,33 @@ func (o *Count) close(c *plan.KeyContext, key []byte, w *counted) error {
 	if err := o.send(c, Final, plan.EmitCloses, w.start, w.cells); err != nil {
 		return err
 	}
-	grain := max(o.Retention/grains, 1)
-	until := opstate.Plus(c.Now, o.Retention)
-	if rest := until % grain; rest > 0 {
-		until = opstate.Plus(until, grain-rest)
-	}
+	until := o.dropTime(c.Now)
 	if n := len(o.closed); n > 0 && o.closed[n-1].until == until && o.closed[n-1].to == w.start {
 		o.closed[n-1].to = w.start + o.Every
 		return nil
 	}
 	o.closed = append(o.closed, run{w.start, w.start + o.Every, until})
 	return nil
+}
+
+// dropTime returns when the rows of a window that closes now are dropped.
+func (o *Count) dropTime(now int64) int64 {
+	grain := max(o.Retention/grains, 1)
+	until := opstate.Plus(now, o.Retention)
+	if rest := until % grain; rest > 0 {
+		return opstate.Plus(until, grain-rest)
+	}
+	return until
+}
+
+// followRetention gives the closed windows new drop times if their retention has become unlimited, or limited.
+func (o *Count) followRetention(now int64) {
+	until := o.dropTime(now)
+	for i := range o.closed {
+		if (o.closed[i].until == math.MaxInt64) != (until == math.MaxInt64) {
+			o.closed[i].until = until
+		}
+	}
 }
 
 func (o *Count) send(c *plan.KeyContext, kind RowKind, why plan.Emit, start int64, cells []byte) error {
@@ -240,5 +258,5 @@ func (*Count) KeyOfOutput(key []byte) []byte { return afterBounds(key) }
 
 // DescribeRetention implements plan.RetentionDescriber.
 func (o *Count) DescribeRetention() (waiting, output string) {
-	return "until a window is full; each key's count of values indefinitely", plan.Duration(time.Duration(o.Retention)) + " of batch time after the window is full"
+	return "until a window is full; each key's count of values indefinitely", plan.KeptFor(time.Duration(o.Retention), "of batch time after the window is full")
 }

@@ -378,7 +378,7 @@ func (o *Session) DescribeRetention() (waiting, output string) {
 	if o.ByBatch {
 		clock = "batch"
 	}
-	return "while a session is open", plan.Duration(time.Duration(o.Retention)) + " of " + clock + " time after the session has closed"
+	return "while a session is open", plan.KeptFor(time.Duration(o.Retention), "of "+clock+" time after the session has closed")
 }
 
 // WaitsWith implements plan.Waiting.

@@ -2,6 +2,7 @@ package compute
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"iter"
 	"maps"
@@ -196,6 +197,23 @@ func closingSpans(closing [][]byte, known map[string]int64) (spans []KeySpan) {
 			spans = append(spans, KeySpan{From: start})
 		}
 		spans[len(spans)-1].To = enc.PrefixEnd(start)
+	}
+	return spans
+}
+
+// consecutiveSpans is closingSpans for a state whose closed windows are not known. Any gap between two closing windows may
+// have one, so only neighbors share a span.
+func consecutiveSpans(st *plan.State, closing [][]byte) (spans []KeySpan) {
+	w := st.Schema.Window
+	var previous int64
+	for i, start := range closing {
+		end := endOf(w, st.Schema.Name, string(start))
+		isNext := i > 0 && w.Zone == "" && end-previous == cmp.Or(w.Slide, w.Size)
+		if !isNext {
+			spans = append(spans, KeySpan{From: start})
+		}
+		spans[len(spans)-1].To = enc.PrefixEnd(start)
+		previous = end
 	}
 	return spans
 }

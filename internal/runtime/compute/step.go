@@ -51,7 +51,11 @@ func (p *Program) StepAhead(current *Step, i int, tasks []Task) Step {
 		}
 		known := prior.windows[name].closedAt
 		step.Closing = closingWindows(st, p.operatorClock(j, st, prior.Times), known, written)
-		step.ClosingSpans = closingSpans(step.Closing, known)
+		if neverDrops(st.Schema.Window) {
+			step.ClosingSpans = consecutiveSpans(st, step.Closing)
+		} else {
+			step.ClosingSpans = closingSpans(step.Closing, known)
+		}
 	}
 	if e.Process() != nil {
 		step.Now = p.operatorClock(j, st, prior.Times)

@@ -37,7 +37,7 @@ type windowSet map[string]stateWindows
 // stateWindows are the windows of one state. The zero value has none.
 type stateWindows struct {
 	// closedAt holds, by encoded start, the batch time at which each window closed: milliseconds since 1970, or 0 while
-	// it is open.
+	// it is open. It lacks the closed windows of a state that never drops them.
 	closedAt map[string]int64
 	// These spare a batch from reading closedAt. They are Never if there is no such window.
 	earliestEnd  int64 // the earliest end of an open window
@@ -54,6 +54,13 @@ func newStateWindows(st *plan.State, closedAt map[string]int64) stateWindows {
 		}
 	}
 	return w
+}
+
+// neverDrops reports whether the retention of windows is so long that it cannot end. Only the store then lists the
+// closed ones, so that their number affects neither the memory nor the cost of a batch.
+func neverDrops(w *state.Window) bool {
+	const century = 100 * 365 * 24 * time.Hour
+	return w.Retention >= int64(century)
 }
 
 // dropTime returns when the retention of a closed window ends. Both times are in milliseconds.
@@ -85,6 +92,10 @@ func loadWindows(ctx context.Context, db Store, states []*plan.State) (windowSet
 
 func windowsIn(ctx context.Context, snap *pebblestate.Snapshot, states []*plan.State) (windowSet, error) {
 	stored := map[string]map[string]int64{}
+	needsClosed := map[string]bool{}
+	for _, st := range states {
+		needsClosed[st.Schema.Name] = !neverDrops(st.Schema.Window)
+	}
 	for row, err := range snap.Scan(ctx, windowsState, nil, nil) {
 		if err != nil {
 			return nil, err
@@ -97,7 +108,9 @@ func windowsIn(ctx context.Context, snap *pebblestate.Snapshot, states []*plan.S
 		if stored[name] == nil {
 			stored[name] = map[string]int64{}
 		}
-		stored[name][start] = closed
+		if closed == 0 || needsClosed[name] {
+			stored[name][start] = closed
+		}
 	}
 	ws := windowSet{}
 	for _, st := range states {
@@ -246,6 +259,9 @@ func (p *Program) advanceWindows(res *Result, st *plan.State, before map[string]
 	for _, start := range due {
 		if closedAt[start] == 0 {
 			put(start, now)
+			if neverDrops(win) {
+				delete(closedAt, start)
+			}
 			continue
 		}
 		drop = append(drop, []byte(start))

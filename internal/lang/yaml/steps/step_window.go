@@ -67,8 +67,9 @@ func windowField() *setting.Field {
 					"only.",
 			},
 			{
-				Name: "retention", Kind: setting.Duration, Default: "7d", Min: 1,
-				Doc: "How long closed windows are kept, in batch time (event time for sessions).",
+				Name: "retention", Kind: setting.Duration, Min: 1,
+				Default: "unlimited, or 7d if a sink or a state receives all results",
+				Doc:     "How long closed windows are kept, in batch time (event time for sessions).",
 			},
 		},
 	}
@@ -127,10 +128,7 @@ func (s *windowStep) check(c *typeChecker, p *path) {
 	if !ok {
 		return
 	}
-	p.window, s.windows = s, &plan.Windows{Shape: shape, Retention: plan.DefaultRetention}
-	if n := s.n.Get("retention"); n != nil {
-		s.windows.Retention = n.Duration
-	}
+	p.window, s.windows = s, &plan.Windows{Shape: shape, Retention: s.retention(c.m)}
 	if s.windows.ByEventTime() {
 		c.needsTime("a window", s.stepDecl, p)
 	} else if late := s.lates[0]; late != nil {

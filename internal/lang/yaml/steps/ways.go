@@ -14,6 +14,7 @@ func (c *typeChecker) defineStates(d *plan.Definition) {
 		def := plan.StateDefinition{Paths: c.m.waysTo(st.stream, st.index+1)}
 		if st.role == roleState {
 			def.Joins, def.Tables = c.upstreamStates(st.stream)
+			c.defineRetention(d, &def, st)
 		}
 		stored.Of(c.stageOf(st)).Define(d, def, c.identityOf(st))
 	}
