@@ -33,6 +33,12 @@ type Definition struct {
 	// ForwardedWindows names the states in YAML or Go that have DefaultRetention, because the user has set none. It is
 	// not stored.
 	ForwardedWindows []string `json:"-"`
+	// Complete names the states in YAML or Go whose readers expect them to cover all input. KeyedSinks names the sinks
+	// that write rows by key, and that no state could fill. Neither is stored.
+	Complete   []string `json:"-"`
+	KeyedSinks []string `json:"-"`
+	// IsInferred says that the store has no definition, and that this one is made from its schemas.
+	IsInferred bool `json:"-"`
 	// Replicas lists the tables that are copied from a database. It is not stored.
 	Replicas []Replica `json:"-"`
 	// Flows are sorted by name.

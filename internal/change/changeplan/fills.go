@@ -18,7 +18,7 @@ var TrimmedLedger = fillplan.Loss{
 }
 
 func (a *assessor) assessFills() {
-	for _, s := range a.subjectsOfFill(a.startingEmpty()) {
+	for _, s := range append(a.subjectsOfFill(a.startingEmpty()), a.sinksStartingEmpty()...) {
 		a.lose(Loss{
 			Subject: s, What: History, Text: "loses all history, and counts only the records that are read from now on",
 			Needs: Decision{StartEmpty, s.Name}, IsDecided: true,
@@ -74,6 +74,16 @@ func (a *assessor) startingEmpty() (states []string) {
 		}
 	}
 	return states
+}
+
+// sinksStartingEmpty lists the new sinks that start empty and have no state.
+func (a *assessor) sinksStartingEmpty() (sinks []Subject) {
+	for _, d := range a.Resolution.Differences {
+		if d.NeedsEmptyStart {
+			sinks = append(sinks, Subject{plandiff.Sink, d.Name})
+		}
+	}
+	return sinks
 }
 
 // maxGapsShown limits the gaps in the input that a loss lists. A topic can have hundreds of partitions.

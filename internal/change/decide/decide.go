@@ -169,7 +169,7 @@ func (d *Decision) complete(f *Facts) (err error) {
 		}
 		d.WarnOfDeletedKeys(deletions)
 	}
-	d.resendVersioned()
+	d.resendFilled()
 	if err := c.MigrateFailures(f.Facts, d.Resolution, d.decisions); err != nil {
 		return err
 	}

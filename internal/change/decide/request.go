@@ -90,6 +90,9 @@ func (q Request) decisions(was, is plan.Definition, stored []state.Schema) (plan
 		RebuildAll: q.RebuildAll, Backfill: q.Backfill, Drop: q.Drop, FromInput: q.FromInput, Convert: q.convert,
 		DropFields: q.DropFields, StartEmpty: q.StartEmpty, FillsQueries: q.fillsQueries,
 	}
+	for _, names := range []*[]string{&d.Rebuild, &d.Backfill, &d.StartEmpty} {
+		*names = plandiff.WithSinkStates(&is, *names)
+	}
 	for _, r := range q.Rename {
 		isState := slices.ContainsFunc(stored, func(s state.Schema) bool { return s.Name == r.Old }) &&
 			slices.ContainsFunc(is.States, func(s plan.StateDefinition) bool { return s.Schema.Name == r.New })

@@ -101,9 +101,10 @@ func rowColumns(s *plan.StateDefinition) []state.Column {
 	return slices.DeleteFunc(slices.Clone(s.Schema.Values), func(c state.Column) bool { return c == updating.Column })
 }
 
-// resendVersioned adds to d.Resends each upserting sink that is rebuilt and follows a step with a version, or is
-// outdated. Otherwise its destination would keep the rows of an older version, and its new state could never delete them.
-func (d *Decision) resendVersioned() {
+// resendFilled adds to d.Resends each upserting sink that is backfilled, because its destination lacks the rows. It also
+// adds each that is rebuilt and follows a step with a version, or is outdated. Otherwise its destination would keep the
+// rows of an older version, and its new state could never delete them.
+func (d *Decision) resendFilled() {
 	for _, s := range d.Change.Plan.Sinks {
 		is := d.stateOfSink(s.Name)
 		if is == nil || d.Resent(s.Name) {
@@ -111,7 +112,9 @@ func (d *Decision) resendVersioned() {
 		}
 		was := d.Change.Was.State(d.OldName(is.Schema.Name))
 		isOutdated := d.Change.Was.Outdated.States[is.Schema.Name] != ""
-		if was == nil || len(was.Versions)+len(is.Versions) == 0 && !isOutdated {
+		isAdded := was == nil && slices.Contains(d.Change.Is.Complete, is.Schema.Name)
+		isEdited := was != nil && (len(was.Versions)+len(is.Versions) > 0 || isOutdated)
+		if !isAdded && !isEdited {
 			continue
 		}
 		d.Resends = append(d.Resends, plandiff.Resend{

@@ -48,10 +48,10 @@ func (f *Facts) ChangeTo(p *plan.Plan) (*Change, error) {
 	if err := c.readHistory(f); err != nil {
 		return nil, err
 	}
+	c.addReturningSources()
 	if !p.InSQL {
 		return c, c.restoreRecordedTypes(f)
 	}
-	c.addReturningSources()
 	c.invalidateReplanned()
 	c.noteReturningViews(&f.Head)
 	c.Is = c.withSuccessors(c.Is)
@@ -59,8 +59,8 @@ func (f *Facts) ChangeTo(p *plan.Plan) (*Change, error) {
 	return c, nil
 }
 
-// addReturningSources adds to c.Was the SQL sources that an earlier change removed and that now resume from their
-// stored positions. Otherwise a view of such a source would begin empty, and lack the rows before those positions.
+// addReturningSources adds to c.Was the sources that an earlier change removed and that now resume from their
+// stored positions. Otherwise a state of such a source would begin empty, and lack the rows before those positions.
 func (c *Change) addReturningSources() {
 	for _, s := range c.Plan.Sources {
 		if s.Received == nil && c.history.read[s.ID] && sourceIn(&c.Was, s.ID).Name == "" {

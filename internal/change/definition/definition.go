@@ -41,6 +41,9 @@ func Of(p *plan.Plan) plan.Definition {
 	d.Logical, d.Producers = p.Logical, producers
 	d.Replicas = plan.ReplicasOf(p)
 	markPartitionColumns(&d, p)
+	if !p.InSQL {
+		markComplete(&d, p)
+	}
 	cells := cellsOf(p)
 	for i := range d.States {
 		d.States[i].Cells = cells[d.States[i].Schema.Name]

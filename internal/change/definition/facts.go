@@ -90,7 +90,7 @@ func (f *Facts) shared() *plan.Definition {
 // current format. Its Roles cover all of them. If the store has none, Definition builds one from the stored schemas, and
 // from the sources and tables of the given definition.
 func (f *Facts) Definition(is plan.Definition) plan.Definition {
-	was := plan.Definition{Sources: is.Sources, Tables: is.Tables}
+	was := plan.Definition{Sources: is.Sources, Tables: is.Tables, IsInferred: true}
 	if f.stored != nil {
 		was = copyOf(f.stored)
 	}

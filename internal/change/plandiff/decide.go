@@ -92,6 +92,7 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 	r.compareOutdated()
 	r.followViews()
 	r.compareSinks()
+	r.compareKeyedSinks()
 	r.compareFileTypes()
 	r.followTotals()
 	r.followSharedTables()

@@ -1,5 +1,7 @@
 package plandiff
 
+import "slices"
+
 // This file adds the differences between an earlier release and this one: see plan.Outdated.
 
 // compareOutdated adds a difference for each outdated state that the pipeline still has. It also notes which other
@@ -35,4 +37,9 @@ func (r *resolver) compareOutdated() {
 }
 
 // accepts reports whether a difference that needs acceptance has it.
-func (r *resolver) accepts(d *Difference) bool { return r.d.Accept || d.IsOfUpgrade }
+func (r *resolver) accepts(d *Difference) bool {
+	if d.NeedsEmptyStart {
+		return slices.Contains(r.d.StartEmpty, d.Name)
+	}
+	return r.d.Accept || d.IsOfUpgrade
+}

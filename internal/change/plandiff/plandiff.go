@@ -67,6 +67,8 @@ type Difference struct {
 	Sink string
 	// KeepsRetractions says that the state can still compute the retractions of its rows if the difference is accepted.
 	KeepsRetractions bool
+	// NeedsEmptyStart says that only Decisions.StartEmpty settles the difference of a sink.
+	NeedsEmptyStart bool
 	// IsOfUpgrade says that the release has changed, not the pipeline. The difference is accepted without a decision.
 	IsOfUpgrade bool
 }
@@ -264,8 +266,11 @@ func (c *comparison) states() {
 
 // wouldMiss reports whether a new state must be filled, because it needs all input and some has been read.
 func wouldMiss(was, is *plan.Definition, s *plan.StateDefinition) bool {
-	return s.NeedsAllInput && (slices.ContainsFunc(s.Paths, underWayIn(was, is)) ||
-		slices.ContainsFunc(s.Joins, func(name string) bool { return was.State(name) != nil }))
+	if !s.NeedsAllInput && !mustBeginComplete(was, is, s.Schema.Name) {
+		return false
+	}
+	isStored := func(name string) bool { return was.State(name) != nil }
+	return slices.ContainsFunc(s.Paths, underWayIn(was, is)) || slices.ContainsFunc(s.Joins, isStored)
 }
 
 // underWayIn returns a function that reports whether the old pipeline has had the input of a path of the new one.

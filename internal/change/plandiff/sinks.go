@@ -69,6 +69,9 @@ func ShortNames(d *plan.Definition, states []string) []string {
 func (r *resolver) followSinks() {
 	for _, names := range []*[]string{&r.d.Rebuild, &r.d.Backfill} {
 		*names = slices.DeleteFunc(slices.Clone(*names), func(name string) bool { // such a sink has no rows to fill
+			if r.isNewKeyedSink(name) && r.is.State(name) == nil {
+				return slices.Contains(r.d.StartEmpty, name)
+			}
 			return r.was.Sink(name) != nil && r.is.Sink(name) != nil && r.is.Sink(name).State == "" && r.rezoned(name)
 		})
 		for i, name := range *names {

@@ -115,7 +115,10 @@ func (s suggester) addFills(d *Decisions, r *Resolution) (added bool) {
 		if open.Kind == Source && open.Need == Rename && !d.Accept { // another source has taken over the positions
 			d.Accept, added = true, true
 		}
-		if open.Kind == Sink && !d.Accept {
+		if open.NeedsEmptyStart {
+			d.StartEmpty = append(slices.Clip(d.StartEmpty), open.Name)
+			added = true
+		} else if open.Kind == Sink && !d.Accept {
 			d.Accept, added = true, true
 		}
 		if open.Kind == Source && open.Aspect == "input" { // the recorded batches are those of the other input
