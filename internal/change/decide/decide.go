@@ -167,7 +167,7 @@ func (d *Decision) complete(f *Facts) (err error) {
 		if err != nil {
 			return err
 		}
-		d.WarnOfDeletedKeys(deletions)
+		d.warnOfDeletedKeys(deletions)
 	}
 	d.resendFilled()
 	if err := c.MigrateFailures(f.Facts, d.Resolution, d.decisions); err != nil {

@@ -1,6 +1,7 @@
 package decide
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,7 +14,8 @@ import (
 )
 
 // The input may still have the records of a key that was deleted on request. This file finds where a replay brings them
-// back. That is a loss for a state from which the key was deleted. Any other state only gets a warning.
+// back. That is a loss for a state from which the key was deleted, and for one that is new or edited. Any other state
+// already has those records, and only gets a warning.
 
 // trimmedDeletions lists the deletions that no fill can repeat, because the ledger begins only at txid first.
 func (d *Decision) trimmedDeletions(first batch.Txid) (all []replay.Deletion) {
@@ -31,6 +33,7 @@ func (d *Decision) trimmedDeletions(first batch.Txid) (all []replay.Deletion) {
 func (d *Decision) lostDeletions(all []replay.Deletion, draft *fillplan.Plan) (losses []fillplan.Loss) {
 	for _, deletion := range all {
 		exposed := d.exposedOperators(deletion, draft)
+		others := slices.DeleteFunc(slices.Clone(exposed), d.hasSameRecords)
 		for _, name := range slices.Concat(deletion.Lost, d.detachedViews(deletion)) {
 			text := d.unreproduced(name, plan.Undone{Kind: plan.UndoneDeletion, Txid: deletion.Txid}.String())
 			if deletion.IsTrimmed {
@@ -44,6 +47,10 @@ func (d *Decision) lostDeletions(all []replay.Deletion, draft *fillplan.Plan) (l
 				}
 			}
 			losses = append(losses, fillplan.Loss{State: name, Text: text})
+			others = slices.DeleteFunc(others, func(operator string) bool { return lineage[operator] })
+		}
+		for _, operator := range others {
+			losses = append(losses, fillplan.Loss{State: operator, Text: returningKeys(deletion, "it")})
 		}
 		for _, name := range deletion.Repeated {
 			if d.hasNewKey(name) {
@@ -54,6 +61,28 @@ func (d *Decision) lostDeletions(all []replay.Deletion, draft *fillplan.Plan) (l
 		}
 	}
 	return losses
+}
+
+// hasSameRecords reports whether the store has an operator with the same input, or one that only an upgrade changes.
+func (d *Decision) hasSameRecords(operator string) bool {
+	c := d.Change
+	if c.Was.Outdated.States[operator] != "" {
+		return true
+	}
+	isEdit := func(diff plandiff.Difference) bool {
+		return diff.Need != plandiff.Nothing && slices.Contains(diff.States, operator)
+	}
+	return c.Was.State(d.OldName(operator)) != nil && !slices.ContainsFunc(d.Differences, isEdit)
+}
+
+// returningKeys says that the keys of a deletion may appear somewhere.
+func returningKeys(deletion replay.Deletion, where string) string {
+	which := "last"
+	if deletion.IsTrimmed {
+		which = "first"
+	}
+	return fmt.Sprintf("the keys that were deleted from %s (%s at txid %d) may appear in %s, if the input still has their "+
+		"records: check for them afterwards", deletion.Names[min(1, len(deletion.Names)-1)], which, deletion.Txid, where)
 }
 
 // detachedViews names the views that have used the operator of a deletion so far, and that it no longer reaches. The
@@ -100,19 +129,32 @@ func (d *Decision) exposedOperators(deletion replay.Deletion, fills *fillplan.Pl
 	return exposed
 }
 
-// WarnOfDeletedKeys names the filled states that may show deleted keys.
-func (d *Decision) WarnOfDeletedKeys(all []replay.Deletion) {
+// CheckDeletedKeys is for the end of a replay, during which more keys may have been deleted. It refuses a change that the
+// user has not decided, and that would bring those back.
+func (d *Decision) CheckDeletedKeys(all []replay.Deletion) error {
+	d.warnOfDeletedKeys(all)
+	if d.Request.Decides() {
+		return nil
+	}
 	for _, deletion := range all {
-		filled := slices.DeleteFunc(d.exposedOperators(deletion, d.Fill), func(name string) bool {
-			return !slices.Contains(d.Fill.Replayed, name)
-		})
-		which := "last"
-		if deletion.IsTrimmed {
-			which = "first"
+		if filled := slices.DeleteFunc(d.exposedReplays(deletion), d.hasSameRecords); len(filled) > 0 {
+			return d.Change.Refusal(errors.New(returningKeys(deletion, d.shown(filled...))))
 		}
-		if len(filled) > 0 {
-			d.Warn("the keys that were deleted from %s (%s at txid %d) may appear in %s, if the input still has their "+
-				"records; check for them afterwards", deletion.Names[min(1, len(deletion.Names)-1)], which, deletion.Txid, d.shown(filled...))
+	}
+	return nil
+}
+
+// exposedReplays names those of exposedOperators whose rows the change keeps.
+func (d *Decision) exposedReplays(deletion replay.Deletion) []string {
+	isScratch := func(name string) bool { return !slices.Contains(d.Fill.Replayed, name) }
+	return slices.DeleteFunc(d.exposedOperators(deletion, d.Fill), isScratch)
+}
+
+// warnOfDeletedKeys names the filled states that may show deleted keys.
+func (d *Decision) warnOfDeletedKeys(all []replay.Deletion) {
+	for _, deletion := range all {
+		if filled := d.exposedReplays(deletion); len(filled) > 0 {
+			d.Warn("%s", returningKeys(deletion, d.shown(filled...)))
 		}
 		d.warnOfComputedKeys(deletion)
 	}

@@ -188,7 +188,7 @@ func (d *Decision) requesting(given plandiff.Decisions, name string) plandiff.De
 }
 
 // startingEmpty returns the user's decisions, with an empty start in place of each fill from the input that is refused,
-// loses history or repeats results.
+// loses history, repeats results or gives a new state what was deleted.
 func (d *Decision) startingEmpty() plandiff.Decisions {
 	given := d.decisions
 	given.FromInput = false
@@ -196,7 +196,8 @@ func (d *Decision) startingEmpty() plandiff.Decisions {
 	var names []string
 	for _, l := range d.Plan.Losses {
 		repeats := l.What == changeplan.Repeated && slices.Contains(slices.Concat(given.Rebuild, given.Backfill), l.Name)
-		if l.What == changeplan.History || repeats {
+		isUndone := l.What == changeplan.Unreproduced && slices.Contains(given.Backfill, l.Name)
+		if l.What == changeplan.History || repeats || isUndone {
 			names = append(names, l.Name)
 		}
 	}

@@ -94,7 +94,9 @@ func (f *filling) newReplay(ctx context.Context) (*pebblestate.DB, step, error) 
 		if err != nil {
 			return err
 		}
-		f.r.WarnOfDeletedKeys(deletions)
+		if err := f.r.CheckDeletedKeys(deletions); err != nil {
+			return err
+		}
 		f.markGaps(&scope, lost.gaps)
 		if err := f.markUnreproduced(ctx, &scope); err != nil {
 			return err

@@ -50,7 +50,7 @@ func TestARenamedViewKeepsItsDeletion(t *testing.T) {
 	j.Tells(j.Succeeds("migrate", "--rebuild", "income"), "may appear in income")
 }
 
-func TestAFillNamesTheViewsThatMayShowDeletedKeys(t *testing.T) {
+func TestANewViewThatMayShowDeletedKeysNeedsADecision(t *testing.T) {
 	t.Parallel()
 	j := withoutAnn(t, "")
 	j.Replace("sum(amount)", "sum(amount * 2)")
@@ -61,7 +61,10 @@ func TestAFillNamesTheViewsThatMayShowDeletedKeys(t *testing.T) {
 	j.Add("CREATE MATERIALIZED VIEW visits AS SELECT customer, count(*) FROM orders GROUP BY customer;")
 	const warning = "deleted from revenue (last at txid 2) may appear in visits,"
 	j.Tells(j.Succeeds("migrate", "--backfill", "visits", "--dry-run"), warning)
-	j.Tells(j.Succeeds("migrate"), warning)
+	j.Tells(j.ExitsWith(2, "migrate"), "view visits", "deleted from revenue", "--backfill visits", "--start-empty visits")
+	wantNoTrace(j, "ann")
+	j.Succeeds("migrate", "--start-empty", "visits")
+	wantNoTrace(j, "ann")
 }
 
 func TestADeletionFromARemovedViewSaysThatItsRowsAreKept(t *testing.T) {
