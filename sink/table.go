@@ -28,6 +28,9 @@ type Refill struct {
 	// Keep preserves existing rows that Rows lacks if their window_start column is before this time. It is a whole
 	// second, in nanoseconds since 1970. NoTimestamp preserves none.
 	Keep int64
+	// KeepEnded also preserves existing rows that Rows lacks if their window_end column is before this time. It is set
+	// for sessions, which expire in the order of their ends. It is a whole second too. Zero preserves none.
+	KeepEnded int64
 	// Refused, if set, is called with the key of each row that the table does not accept. The table then has no row with
 	// that key. If it is nil, such a row fails the refill.
 	Refused func(key []byte, cause string)

@@ -160,11 +160,14 @@ func (t *memoryTable) Refill(_ context.Context, r sink.Refill) error {
 		for k, v := range t.m.rows { // order: the rows are independent
 			var key struct {
 				Start *time.Time `json:"window_start"`
+				End   *time.Time `json:"window_end"`
 			}
 			if err := json.Unmarshal([]byte(k), &key); err != nil {
 				return err
 			}
-			if _, ok := rows[k]; !ok && key.Start != nil && key.Start.UnixNano() < r.Keep {
+			hasStarted := key.Start != nil && key.Start.UnixNano() < r.Keep
+			hasEnded := key.End != nil && r.KeepEnded != 0 && key.End.UnixNano() < r.KeepEnded
+			if _, ok := rows[k]; !ok && (hasStarted || hasEnded) {
 				rows[k] = v
 			}
 		}

@@ -20,8 +20,11 @@ var _ sink.Table = (*Sink)(nil)
 // kept is the name of the temporary table that collects the keys that a refill writes.
 const kept = "tridentd_refill"
 
-// windowStart is the column that identifies rows of old windows.
-const windowStart = "window_start"
+// These columns identify the rows of old windows.
+const (
+	windowStart = "window_start"
+	windowEnd   = "window_end"
+)
 
 // Empty implements sink.Table.
 func (s *Sink) Empty(ctx context.Context) (empty bool, err error) {
@@ -124,9 +127,15 @@ func (s *Sink) refill(ctx context.Context, tx *transaction, r sink.Refill, hooks
 		return cmp.Or(hooks.inspect(tx, gone), exec(drop), errDryRun)
 	}
 	var args []any
+	keepBefore := func(column string, nanos int64) {
+		args = append(args, time.Unix(0, nanos).UTC().Format("2006-01-02T15:04:05"))
+		gone += " AND t." + sqldb.QuoteColumn(column) + " >= " + s.dialect.Instant(len(args))
+	}
 	if r.Keep != sink.NoTimestamp {
-		gone += " AND t." + sqldb.QuoteColumn(windowStart) + " >= " + s.dialect.Instant(1)
-		args = append(args, time.Unix(0, r.Keep).UTC().Format("2006-01-02T15:04:05"))
+		keepBefore(windowStart, r.Keep)
+	}
+	if r.KeepEnded != 0 {
+		keepBefore(windowEnd, r.KeepEnded)
 	}
 	if err := exec("DELETE FROM "+gone, args...); err != nil {
 		return fmt.Errorf("removing rows that the state does not have: %w", err)

@@ -85,17 +85,23 @@ func (w *tableWriter) Refill(ctx context.Context, r sink.Refill) error {
 			}
 		}
 	}
-	keep := func(key []byte) bool { return r.Keep != sink.NoTimestamp && startsBefore(key, time.Unix(0, r.Keep)) }
+	keep := func(key []byte) bool { return isOld(key, r) }
 	var replace writeFunc[sink.Record] = func(ctx context.Context, b Batch[sink.Record]) error {
 		return w.table.Replace(ctx, b, keep)
 	}
 	return w.advance(ctx, r.Progress, rows, replace.within(w.replaceLimit))
 }
 
-// startsBefore reports whether a key belongs to a window that starts before a time.
-func startsBefore(key []byte, t time.Time) bool {
+// isOld reports whether a key belongs to a window that a refill keeps.
+func isOld(key []byte, r sink.Refill) bool {
 	var window struct {
 		Start *time.Time `json:"window_start"`
+		End   *time.Time `json:"window_end"`
 	}
-	return json.Unmarshal(key, &window) == nil && window.Start != nil && window.Start.Before(t)
+	if r.Keep == sink.NoTimestamp && r.KeepEnded == 0 || json.Unmarshal(key, &window) != nil {
+		return false
+	}
+	hasStarted := window.Start != nil && window.Start.UnixNano() < r.Keep
+	hasEnded := window.End != nil && r.KeepEnded != 0 && window.End.UnixNano() < r.KeepEnded
+	return hasStarted || hasEnded
 }

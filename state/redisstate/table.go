@@ -545,7 +545,7 @@ func (t *table) stageRows(ctx context.Context, hash string, r sink.Refill) (int,
 		set = redisdb.Command{"HSET", hash}
 		return p.add(ctx, full)
 	}
-	old := map[string]bool{} // the staged fields whose windows began before r.Keep
+	old := map[string]bool{} // the staged fields of windows that the refill keeps
 	for rec, err := range r.Rows {
 		if err != nil {
 			return 0, err
@@ -558,15 +558,15 @@ func (t *table) stageRows(ctx context.Context, hash string, r sink.Refill) (int,
 		if err != nil {
 			return 0, batch.NewError(batch.Permanent, batch.CodeBadRecord, "write", err, "give the state's key a value")
 		}
-		if r.Keep != sink.NoTimestamp && t.beganBefore(field, r.Keep) {
+		if t.isOld(field, r) {
 			old[field] = true
 		}
 		if err := put(field, t.valueOf(r.Progress.Txid, value, nil)); err != nil {
 			return 0, err
 		}
 	}
-	if r.Keep != sink.NoTimestamp {
-		if err := t.oldRows(ctx, r.Keep, func(field, value string) error {
+	if r.Keep != sink.NoTimestamp || r.KeepEnded != 0 {
+		if err := t.oldRows(ctx, r, func(field, value string) error {
 			if old[field] {
 				return nil
 			}
@@ -584,11 +584,11 @@ func (t *table) stageRows(ctx context.Context, hash string, r sink.Refill) (int,
 	return n, p.flush(ctx)
 }
 
-// oldRows calls yield for each row whose window began before the given time. HSCAN may return a row more than once.
-func (t *table) oldRows(ctx context.Context, before int64, yield func(field, value string) error) error {
+// oldRows calls yield for each row of a window that a refill keeps. HSCAN may return a row more than once.
+func (t *table) oldRows(ctx context.Context, r sink.Refill, yield func(field, value string) error) error {
 	return t.scan(ctx, func(rows []redisdb.Reply) error {
 		for i := 0; i+1 < len(rows); i += 2 {
-			if field := text(rows[i]); t.beganBefore(field, before) {
+			if field := text(rows[i]); t.isOld(field, r) {
 				if err := yield(field, text(rows[i+1])); err != nil {
 					return err
 				}
@@ -621,16 +621,21 @@ func (t *table) scan(ctx context.Context, yield func(rows []redisdb.Reply) error
 	}
 }
 
-// beganBefore reports whether the row with the given hash field belongs to a window that began before nanos.
-func (t *table) beganBefore(field string, nanos int64) bool {
-	start := field
+// isOld reports whether the row with the given hash field belongs to a window that a refill keeps.
+func (t *table) isOld(field string, r sink.Refill) bool {
+	return r.Keep != sink.NoTimestamp && t.isBefore(field, 0, r.Keep) || r.KeepEnded != 0 && t.isBefore(field, 1, r.KeepEnded)
+}
+
+// isBefore reports whether a column of the key in a hash field is a time before nanos.
+func (t *table) isBefore(field string, column int, nanos int64) bool {
+	bound := field
 	if len(t.schema.Key) > 1 {
 		var key []json.RawMessage
-		if json.Unmarshal([]byte(field), &key) != nil || len(key) == 0 || json.Unmarshal(key[0], &start) != nil {
+		if json.Unmarshal([]byte(field), &key) != nil || len(key) <= column || json.Unmarshal(key[column], &bound) != nil {
 			return false
 		}
 	}
-	at, err := time.Parse(time.RFC3339Nano, start)
+	at, err := time.Parse(time.RFC3339Nano, bound)
 	return err == nil && at.UnixNano() < nanos
 }
 

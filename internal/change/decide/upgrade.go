@@ -1,7 +1,6 @@
 package decide
 
 import (
-	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -25,8 +24,7 @@ func (q Request) decideUpgrade(f *Facts, p *plan.Plan) (*Decision, error) {
 	}
 	c := best.Change
 	keepable := slices.DeleteFunc(c.OutdatedStates(), func(name string) bool { return c.Was.Outdated.Retracting[name] })
-	fillable := slices.DeleteFunc(slices.Clone(keepable), func(name string) bool { return hasOlderRowsOutside(p, name) })
-	losesNothing := best.Refusal == nil && len(best.Plan.Losses) == 0 && len(fillable) == len(keepable)
+	losesNothing := best.Refusal == nil && len(best.Plan.Losses) == 0
 	if losesNothing || len(keepable) == 0 {
 		return best, nil
 	}
@@ -34,7 +32,7 @@ func (q Request) decideUpgrade(f *Facts, p *plan.Plan) (*Decision, error) {
 	if best, err = q.settled(f, p); err != nil {
 		return nil, err
 	}
-	for _, name := range fillable {
+	for _, name := range keepable {
 		filling := q
 		filling.keeps = slices.DeleteFunc(slices.Clone(q.keeps), func(kept string) bool { return kept == name })
 		d, err := filling.settled(f, p)
@@ -47,17 +45,6 @@ func (q Request) decideUpgrade(f *Facts, p *plan.Plan) (*Decision, error) {
 		}
 	}
 	return best, nil
-}
-
-// hasOlderRowsOutside reports whether the external table of a state keeps sessions that the state has dropped. The refill
-// that follows a fill could delete some of those.
-func hasOlderRowsOutside(p *plan.Plan, name string) bool {
-	keepsRows := func(o *plan.ExternalState) bool { return o.Schema.Name == name && !o.Expires }
-	hasSessions := func(e *plan.Exchange) bool {
-		rows := cmp.Or(e.OutputState(), e.OwnState())
-		return rows != nil && rows.Schema.Name == name && rows.Gap > 0
-	}
-	return slices.ContainsFunc(p.ExternalStates, keepsRows) && slices.ContainsFunc(p.Exchanges, hasSessions)
 }
 
 // Upgrades reports whether the change corrects results of an earlier release.

@@ -129,18 +129,18 @@ func cutAction(text string) (action, rest string) {
 	return action, rest
 }
 
-// MayChangeRows reports whether the steps of a ledger entry may have changed the rows of a state. Every migration may,
-// except for an upgrade that only fills, accepts or drops other states.
+// MayChangeRows reports whether the steps of a ledger entry may have changed the rows of a state. That is true of any
+// step that is not known to leave them alone.
 func MayChangeRows(migrated []string, state string) bool {
 	steps := DecodeSteps(migrated)
-	if !slices.ContainsFunc(steps, func(s LedgerStep) bool { return s.Action == ActionCorrect }) {
-		return len(steps) > 0
-	}
+	isUpgrade := slices.ContainsFunc(steps, func(s LedgerStep) bool { return s.Action == ActionCorrect })
 	return slices.ContainsFunc(steps, func(s LedgerStep) bool {
 		switch s.Action {
-		case ActionCorrect, ActionAccept:
+		case ActionCorrect, ActionInPlace, ActionDeclared, ActionAcceptLoss, ActionRenameSource, ActionRetime:
 			return false
-		case ActionRebuild, ActionBackfill, ActionDrop, ActionCopy:
+		case ActionAccept: // an edit can rewrite the columns of an aggregate
+			return !isUpgrade && s.Name == state
+		case ActionRebuild, ActionBackfill, ActionDrop, ActionCopy, ActionRename:
 			return s.Name == state
 		}
 		return true

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -13,11 +12,9 @@ import (
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
-	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/change/plandiff"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
-	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -265,7 +262,7 @@ func (c *Targets) refill(ctx context.Context, t *table, at compute.Head) error {
 		panic(fmt.Sprintf("exec: state %s is to be filled at txid %d, the store is at txid %d", t.of.Schema.Name, at.Txid, snap.Txid()))
 	}
 	r := sink.Refill{Progress: sink.Progress{Txid: at.Txid, Epoch: c.epoch, Chain: at.Chain}}
-	if r.Keep, err = c.keeps(ctx, at, snap, t.of); err != nil {
+	if err := c.keepExpired(ctx, &r, at, snap, t); err != nil {
 		return c.cfg.Program.Located(err, at.Txid)
 	}
 	r.Rows = tableRows(ctx, snap, t.of.Schema)
@@ -283,57 +280,6 @@ func (c *Targets) refill(ctx context.Context, t *table, at compute.Head) error {
 	t.progress = r.Progress
 	t.validated = r.Progress
 	return nil
-}
-
-// keeps returns sink.Refill.Keep: the table keeps the rows of windows that start before this time, although the store
-// has dropped them. These windows have closed, so no uncommitted attempt can have written to them.
-func (c *Targets) keeps(ctx context.Context, head compute.Head, snap *pebblestate.Snapshot, o *plan.ExternalState) (int64, error) {
-	if o.Expires || snap.Txid() == 0 {
-		return sink.NoTimestamp, nil
-	}
-	first, ok := firstOpen(c.cfg.Plan, head, o.Schema.Name)
-	if !ok {
-		return sink.NoTimestamp, nil
-	}
-	for row, err := range snap.Scan(ctx, o.Schema.Name, nil, nil) {
-		if err != nil {
-			return 0, err
-		}
-		start, _, err := value.DecodeKey(row.Key)
-		if err != nil {
-			return 0, phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "refill", phrase.Errorf("%s, key %x: %w", phrase.State(o.Schema.Name), row.Key, err), remedy.Restore)
-		}
-		first = min(first, start.Nanos())
-		break
-	}
-	return time.Unix(0, first).Truncate(time.Second).UnixNano(), nil
-}
-
-// firstOpen returns the earliest start of a window that the next batch may write to. ok is false if the state has no
-// time windows, or none has closed.
-func firstOpen(p *plan.Plan, head compute.Head, name string) (start int64, ok bool) {
-	for _, e := range p.Exchanges {
-		st := e.OwnState()
-		if e.OutputState() != nil && e.OutputState().Schema.Name == name {
-			st = e.OutputState()
-		}
-		if st == nil || st.Schema.Name != name || st.Schema.Window == nil && st.Gap == 0 {
-			continue
-		}
-		mark := head.Times.Least(e.OwnState().TimeSources)
-		if e.OwnState().Clock == plan.ClockBatch {
-			mark = head.Clock.UnixNano()
-		}
-		switch {
-		case mark == txstate.NoTime:
-			return 0, false
-		case st.Schema.Window == nil:
-			return mark - st.Gap, true
-		}
-		l := st.Schema.Window.Layout()
-		return slices.Min(l.Starts([]int64{mark}, mark)), true
-	}
-	return 0, false
 }
 
 // withDrops adds deletions for the rows of the windows that the batch drops, if the table expires them. The batch writes

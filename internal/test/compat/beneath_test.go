@@ -66,15 +66,15 @@ func (w *workspace) markAsSuspect(pipeline, member, state string) {
 	check(t, db.SetPlan(t.Context(), stored))
 }
 
-// The table of the state sessions has a session that the store has dropped, and a refill would delete it.
+// The table of the state sessions has a session that the store has dropped. The refill must not delete it.
 func TestAnUpgradeKeepsTheOnlyCopyOfExpiredSessions(t *testing.T) {
 	t.Parallel()
 	w := unpack(t, "b338e9e1/operators-yaml")
 	w.markAsSuspect("operators", misorderedTables, "sessions")
 	before := w.read("sqlite sessions")
 	_, log := w.exits(0, runLine)
-	if !strings.Contains(log, "state sessions: an earlier release") || strings.Contains(log, "filled from the store") {
-		t.Errorf("the state is not accepted, or a table is refilled:\n%s", log)
+	if !strings.Contains(log, "filled from the store") {
+		t.Errorf("the table is not refilled:\n%s", log)
 	}
 	if d := difference(w.read("sqlite sessions"), before, nil); d != "" {
 		t.Errorf("the table has changed: %s", d)
