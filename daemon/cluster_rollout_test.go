@@ -78,7 +78,10 @@ func TestClusterRollsOutACompatibleChange(t *testing.T) {
 	old2 := startWorker(j, "old2")
 	awaitOwners(old2, "old1", "old2")
 
-	j.Add("  later: {from: in, steps: [{aggregate: {n: count()}}]}")
+	b.Topic("u", 1)
+	b.Produce("u", "y", "z")
+	j.Replace("sources: {", "sources: {more: {kafka: {topics: [u]}, decode: string}, ")
+	j.Add("  later: {from: more, steps: [{aggregate: {n: count()}}]}")
 	new1 := startWorker(j, "new1")
 	awaitOwners(new1, "old1", "old2")
 	new1.AwaitRows("a,1")
@@ -96,19 +99,14 @@ func TestClusterRollsOutACompatibleChange(t *testing.T) {
 		t.Errorf("the change is reported as a failure:\n%s", log)
 	}
 
-	// The new state has counted exactly the batches of the new plan.
 	var plans []string
-	var later int64
 	for _, e := range new2.Job.Ledger() {
 		plans = append(plans, e.Plan)
-		if e.Plan != plans[0] {
-			later += e.Records
-		}
 	}
 	if len(slices.Compact(plans)) != 2 {
 		t.Errorf("the plan has changed more or less than once: %v", plans)
 	}
-	new1.Job.Holds("later", fmt.Sprint(later))
+	new1.Job.AwaitState("later", "2")
 	j.Eventually(func() bool { return strings.Contains(new1.Log.String()+new2.Log.String(), "has a new base snapshot") })
 	for _, p := range []*e2e.Pod{new1, new2} { // only the master has made the base snapshot at the change
 		if code, out := p.Job.Verify(); code != 0 || !strings.Contains(out, "the pipeline changed at txid") {

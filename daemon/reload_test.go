@@ -282,10 +282,14 @@ func TestReloadOfYAML(t *testing.T) {
 	j.AwaitNext(5)
 	j.Add("  later: {from: in, steps: [{aggregate: {n: count()}}]}")
 	j.Replace("max_records: 2", "max_records: 3")
+	j.FailsWith(batch.CodePlanChanged, "reload")
+	const startEmpty = "migration: {name: later, start_empty: later}"
+	j.Add(startEmpty)
 	j.Tells(j.Succeeds("reload"), "state later: added", "setting batch.max_records: changed")
 	j.AppendLine(`{"k":"b","v":32}`)
 	j.AwaitState("later", "1")
 
+	j.Replace(startEmpty, "")
 	j.Replace("sum(v)", "max(v)")
 	j.Replace("counts:", "rows:")
 	declaration := j.FailsWith(batch.CodePlanChanged, "reload").Declaration()

@@ -12,6 +12,7 @@ func TestAnAggregateThatIsAddedToAnUncorrectedStoreRetracts(t *testing.T) {
 	t.Parallel()
 	w := unpack(t, "f7d0d45/chained")
 	w.grow(w.Pipeline, []byte("  users:\n    from: by_user\n    steps:\n      - aggregate: {n: count()}\n"))
+	w.grow(w.Pipeline, []byte("migration: {name: users, backfill: users}\n"))
 	w.resume()
 	want := []row{{"n": json.RawMessage(strconv.Itoa(len(w.read("state by_user"))))}}
 	if d := difference(w.read("state users"), want, nil); d != "" {

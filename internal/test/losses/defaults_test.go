@@ -82,7 +82,8 @@ func TestAStateOfANewSourceNeedsNoDecision(t *testing.T) {
 	p.expect("returned", p.rows("SELECT total FROM returned"), "4")
 }
 
-const totalsSink = "sinks:\n  out: {from: by_customer, sqlite: {path: out.db, table: totals, key: [customer], create_table: true}%s}\n"
+const totalsSink = "sinks:\n  out: {from: by_customer, " +
+	"sqlite: {path: out.db, table: totals, key: [customer], columns: [customer, total], create_table: true}%s}\n"
 
 func TestANewSinkThatUpsertsIsFilled(t *testing.T) {
 	t.Parallel()

@@ -98,11 +98,15 @@ sinks:
 
 const antiJoin = "{join: {with: payments, kind: anti, on: {id: id}, within: 3h}}, "
 
+// countedPayments begins the streams with another reader of the source payments.
+const countedPayments = "streams:\n  paid: {from: payments, steps: [{aggregate: {n: count()}}]}\n"
+
 func TestARemovedJoinWithWaitingRowsNeedsDrop(t *testing.T) {
 	t.Parallel()
 	p := newProject(t, "shop.yaml", unpaidInYAML)
+	p.edit("streams:\n", countedPayments)
 	p.sendInvoices()
-	p.edit(antiJoin, "", "streams:\n", "streams:\n  paid: {from: payments, steps: [{aggregate: {n: count()}}]}\n")
+	p.edit(antiJoin, "")
 	p.says(p.start(exitStopped), "sink out may miss the results of 2 unmatched rows in the join of invoices and payments")
 	p.expect("the offers", p.offers()[:1], "--drop unpaid.join: missed out (2)")
 	p.says(p.exits(exitUsage, "migrate", "--accept"), "2 unmatched rows")
@@ -115,9 +119,9 @@ func TestARemovedJoinWithWaitingRowsNeedsDrop(t *testing.T) {
 func TestARemovedJoinIsNoLossWithoutItsSink(t *testing.T) {
 	t.Parallel()
 	p := newProject(t, "shop.yaml", unpaidInYAML)
+	p.edit("streams:\n", countedPayments+"  billed: {from: invoices, steps: [{aggregate: {n: count()}}]}\n")
 	p.sendInvoices()
-	p.edit(antiJoin+"{keep: [id]}", "{aggregate: {n: count()}}", "sinks:\n  out: {from: unpaid, file: {dir: out}}\n", "",
-		"streams:\n", "streams:\n  paid: {from: payments, steps: [{aggregate: {n: count()}}]}\n")
+	p.edit("  unpaid: {from: invoices, steps: ["+antiJoin+"{keep: [id]}]}\n", "", "sinks:\n  out: {from: unpaid, file: {dir: out}}\n", "")
 	p.run()
 }
 

@@ -30,7 +30,7 @@ func TestRolloutOfACluster(t *testing.T) {
 	c.awaitProgress()
 
 	t.Log("a compatible change")
-	c.edit("streams:\n", "streams:\n  all: {from: events, steps: [{aggregate: {n: count()}}]}\n")
+	c.edit("retention: 1m", "retention: 2m")
 	c.replaceWorkers(false)
 
 	t.Log("a declared migration")

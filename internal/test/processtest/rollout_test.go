@@ -66,7 +66,7 @@ func TestRollout(t *testing.T) {
 	}
 
 	t.Log("a compatible change")
-	d.edit("streams:\n", "streams:\n  all: {from: events, steps: [{aggregate: {n: count()}}]}\n")
+	d.edit("retention: 1m", "retention: 2m")
 	d.rollOut()
 
 	t.Log("an incompatible change")
