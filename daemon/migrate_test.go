@@ -195,7 +195,9 @@ func TestMigrationKilled(t *testing.T) {
 		if got := command(t, 0, "query", file, "totals", "--data", data, "--format", "csv"); got != before {
 			t.Fatalf("killed after %s: totals are\n%s", wait, got)
 		}
-		if strings.Contains(command(t, 0, "migrate", file, "--data", data, "--dry-run"), "added") {
+		var planned strings.Builder
+		daemon.Execute(t.Context(), []string{"migrate", file, "--data", data, "--dry-run"}, &planned, &planned)
+		if strings.Contains(planned.String(), "state kept: added") {
 			olds++
 			if done {
 				t.Fatal("the migration has ended, and the store is as it was")

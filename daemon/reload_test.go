@@ -300,7 +300,7 @@ func TestReloadOfYAML(t *testing.T) {
 	j.AwaitState("sums", "a,16", "b,32", "c,64")
 	j.Holds("rows", "a,3", "b,2", "c,2")
 	j.Succeeds("replay", "--verify", "--min-batches", "1")
-	if got := j.Migrations(); len(got) != 2 || savepointCount(j) != 1 {
+	if got := j.Migrations(); len(got) != 2 || savepointCount(j) != 2 {
 		t.Errorf("the migrations %q have left %d savepoints", got, savepointCount(j))
 	}
 

@@ -37,6 +37,8 @@ type Definition struct {
 	// that write rows by key, and that no state could fill. Neither is stored.
 	Complete   []string `json:"-"`
 	KeyedSinks []string `json:"-"`
+	// SinkSources names the sources of each sink in YAML, which its Flow lacks. It is not stored.
+	SinkSources map[string][]string `json:"-"`
 	// IsInferred says that the store has no definition, and that this one is made from its schemas.
 	IsInferred bool `json:"-"`
 	// Replicas lists the tables that are copied from a database. It is not stored.

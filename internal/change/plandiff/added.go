@@ -29,8 +29,11 @@ func (r *resolver) isNewKeyedSink(name string) bool {
 func (r *resolver) compareKeyedSinks() {
 	isRead := func(source string) bool { return part(r.was.Sources, source) != nil }
 	for _, name := range r.is.KeyedSinks {
-		own := flow(r.is.Flows, plan.SinkFlow(name))
-		if r.was.IsInferred || own == nil || !r.isNewKeyedSink(name) || !slices.ContainsFunc(own.Sources, isRead) {
+		sources := r.is.SinkSources[name]
+		if own := flow(r.is.Flows, plan.SinkFlow(name)); own != nil && sources == nil {
+			sources = own.Sources
+		}
+		if r.was.IsInferred || !r.isNewKeyedSink(name) || !slices.ContainsFunc(sources, isRead) {
 			continue
 		}
 		r.out.Differences = append(r.out.Differences, Difference{

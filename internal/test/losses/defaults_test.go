@@ -88,7 +88,6 @@ const totalsSink = "sinks:\n  out: {from: by_customer, " +
 func TestANewSinkThatUpsertsIsFilled(t *testing.T) {
 	t.Parallel()
 	p := withTwoOrders(t, byCustomer)
-	p.expire("orders")
 	p.text += fmt.Sprintf(totalsSink, ", changes: upsert")
 	p.says(p.start(exitStopped), "plan_changed", "--backfill out")
 	p.migrate(0, "--backfill", "out")

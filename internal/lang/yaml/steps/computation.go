@@ -100,6 +100,12 @@ func (c *typeChecker) Define(d *plan.Definition) {
 		})
 	}
 	d.Flows = append(streams, d.Flows...)
+	d.SinkSources = map[string][]string{}
+	for _, s := range c.m.Sinks {
+		for _, from := range s.From {
+			d.SinkSources[s.Name] = append(d.SinkSources[s.Name], plan.SourcesOf(c.m.waysOf(from.Text))...)
+		}
+	}
 	c.defineStates(d)
 }
 
