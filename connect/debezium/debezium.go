@@ -373,7 +373,7 @@ func (d *decoder[V]) Decode(r *batch.Record, into *codec.ChangeEvent[V]) error {
 	into.Origin.OneServer = e.OneServer
 	into.Origin.SharedKeys = e.SharedKeys
 	into.Origin.Shards = e.Shards || d.topicColumn != ""
-	if d.topicColumn != "" {
+	if d.topicColumn != "" || e.NeedsTopic(r) {
 		e.Position = e.Position.InTopic(d.topic)
 	}
 	if e.Position != e.Position.Basic() {

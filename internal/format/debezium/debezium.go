@@ -177,6 +177,12 @@ type Event struct {
 	Unkeyed []int
 }
 
+// NeedsTopic reports whether only its topic shows which server the event of a record comes from. That is so for a
+// flattened event in Kafka without source.name. Files, whose records have no keys, usually continue each other.
+func (e *Event) NeedsTopic(r *batch.Record) bool {
+	return e.Flattened && e.Op != OpTombstone && e.Position.Log == 0 && !e.OneServer && r.Key != nil
+}
+
 // Decoder decodes events for one goroutine.
 type Decoder struct {
 	columns     []Column

@@ -68,7 +68,7 @@ func (s *ColumnSender) SendBlock(tc *plan.TaskContext, d *Decoded, b Block) erro
 			Snapshots: from.Snapshots, EndsSnapshot: from.Mark == debezium.LastRow,
 			Unmarked: from.Op == debezium.OpSnapshot && from.Mark == debezium.Unmarked,
 		}
-		if s.Topic != nil {
+		if s.Topic != nil || from.NeedsTopic(&b.Records[i]) {
 			e.Position = e.Position.InTopic(tc.Partition.Topic)
 		}
 		switch {

@@ -5,6 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/tridentd/tridentd/batch"
 )
 
@@ -98,6 +101,21 @@ func TestRemedyForSharedKey(t *testing.T) {
 	p.expectOrders("1,5,b\n")
 
 	p.expectSum(summing("_topic text, id int, amount int, PRIMARY KEY (_topic, id)", source.options, "amount"), "15")
+}
+
+func TestFlattenedShardsDoNotOverwriteEachOther(t *testing.T) {
+	t.Parallel()
+	cluster := must(kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "east", "west")))
+	t.Cleanup(cluster.Close)
+	b := broker{t: t, addr: cluster.ListenAddrs()[0]}
+	for _, topic := range []string{"east", "west"} {
+		r := &kgo.Record{Topic: topic, Key: []byte(`{"id":1}`), Value: []byte(`{"id":1,"amount":10}`)}
+		check(t, b.client().ProduceSync(t.Context(), r).FirstErr())
+	}
+	p := newProject(t)
+	source := "connector = 'kafka', brokers = '" + b.addr + "', topics = 'east,west', format = 'debezium', flattened = true"
+	expectText(t, p.run(exitStopped, summing("id int PRIMARY KEY, amount int", source, "amount")), string(batch.CodeSharedKey))
+	p.expectSum(summing("_topic text, id int, amount int, PRIMARY KEY (_topic, id)", source+ownGroup(source), "amount"), "20")
 }
 
 // Seen from its new name, a renamed column is an added one. Its earlier events may come late, or be repeated.
