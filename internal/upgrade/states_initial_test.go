@@ -43,9 +43,9 @@ pipeline: p
 sources:
   in: {file: {paths: [f]}, decode: json, types: {n: int}}
 streams:
-  untyped: {from: in, steps: [{aggregate: {x: distinct(v)}}]}
-  typed: {from: in, steps: [{aggregate: {x: distinct(n)}}]}
-  empty: {from: in, steps: [{filter: n > 1}, {group_by: n}, {aggregate: {x: distinct(v)}}]}
+  untyped: {from: in, steps: [{aggregate: {x: approx_count_distinct(v)}}]}
+  typed: {from: in, steps: [{aggregate: {x: approx_count_distinct(n)}}]}
+  empty: {from: in, steps: [{filter: n > 1}, {group_by: n}, {aggregate: {x: approx_count_distinct(v)}}]}
 `)
 	p.put("f", `{"n":1,"v":2}`)
 	p.run(nil)

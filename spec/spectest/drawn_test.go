@@ -431,7 +431,7 @@ var aggregates = []struct {
 	{"min(n)", false, func(rows []row) any { return greatest(rows, -1, func(r row) any { return r.n }) }},
 	{"max(k)", false, func(rows []row) any { return greatest(rows, 1, func(r row) any { return r.k }) }},
 	{"count_if(n > 3)", false, func(rows []row) any { return len(filter(rows, func(r row) bool { return number(r.n) > 3 })) }},
-	{"distinct(k)", false, func(rows []row) any {
+	{"approx_count_distinct(k)", false, func(rows []row) any {
 		return len(groups(filter(rows, func(r row) bool { return r.k != nil }), func(r row) any { return r.k }))
 	}},
 	{"avg(n)", false, func(rows []row) any {

@@ -53,7 +53,7 @@ var (
 	Distinct      = define(Func{Name: "distinct", Takes: []Class{Anything}, result: aCount, Hashes: true, Folds: true})
 	CountDistinct = define(Func{
 		Name: "count_distinct", Takes: []Class{Anything}, result: aCount, OncePerValue: true,
-		NotIn: KeyedWindows, Instead: "use distinct(), which is exact up to 128 values and estimates beyond that",
+		NotIn: KeyedWindows, Instead: "use approx_count_distinct(), which is exact up to 128 values and estimates beyond that",
 	})
 
 	Lag = define(Func{

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/types"
@@ -13,11 +14,27 @@ import (
 )
 
 // The functions that can be called on the rows of a group, and on the frame of an OVER window.
-var aggregates, overFunctions = aggfunc.Available(aggfunc.Groups), aggfunc.Available(aggfunc.Frames)
+var aggregates, overFunctions = callable(aggfunc.Groups), callable(aggfunc.Frames)
+
+// estimatedCount is what users call aggfunc.Distinct. Its own name, which plans and stores have, does not say that the
+// result is an estimate.
+const estimatedCount = "approx_count_distinct"
+
+// callable returns the functions that are available in a place, by the names that users write.
+func callable(p aggfunc.Place) map[string]*aggfunc.Func {
+	byName := aggfunc.Available(p)
+	delete(byName, aggfunc.Distinct.Name)
+	byName[estimatedCount] = aggfunc.Distinct
+	return byName
+}
 
 // Aggregate is a call of an aggregate. It is immutable.
 type Aggregate struct {
 	Fn *aggfunc.Func
+	// Called is the name by which the call refers to Fn.
+	Called string
+	// PlanText is the text of the call with the name of Fn in place of Called.
+	PlanText string
 	// Args are the arguments that are computed for each row. The offsets of their errors count from the start of the call.
 	Args []*Expr
 	// Param is the constant argument, in its canonical form; empty if there is none.
@@ -44,6 +61,14 @@ func parseCall(src string, forms map[string]*aggfunc.Func) (*Aggregate, error) {
 	}
 	name := call.Callee.(*ast.IdentifierNode).Value
 	fn, ok := forms[name]
+	if name == aggfunc.Distinct.Name {
+		errs.Add(&scalar.Error{
+			Offset: e.at(call), Msg: name + "() does not say whether the count may be an estimate",
+			Hint: "write count_distinct() for the exact count, or " + estimatedCount + "() for an estimate, " +
+				"which keeps the rows of an existing state",
+		})
+		return nil, errs
+	}
 	if !ok {
 		errs.Add(&scalar.Error{
 			Offset: e.at(call), Msg: name + "() is not an aggregate",
@@ -55,7 +80,7 @@ func parseCall(src string, forms map[string]*aggfunc.Func) (*Aggregate, error) {
 		errs.Add(&scalar.Error{Offset: e.at(call), Msg: scalar.Arity(name, least, most, len(call.Arguments))})
 		return nil, errs
 	}
-	a := &Aggregate{Fn: fn}
+	a := &Aggregate{Fn: fn, Called: name, PlanText: strings.Replace(src, name, fn.Name, 1)}
 	for i, n := range call.Arguments {
 		if i != 1 || fn.Constant == "" {
 			a.Args = append(a.Args, &Expr{src: e.src, offsets: e.offsets, node: n})
@@ -99,7 +124,7 @@ func (a *Aggregate) Bind(s *Scope) (args []*scalar.Expr, result types.Type, all 
 		case len(errs) > 0:
 			all = append(all, errs...)
 		case x.Type.Kind == vec.Null:
-			all = append(all, &scalar.Error{Offset: arg.Offset(), Msg: a.Fn.Name + "() of nil has no value"})
+			all = append(all, &scalar.Error{Offset: arg.Offset(), Msg: a.Called + "() of nil has no value"})
 		default:
 			args = append(args, x)
 			have = append(have, x.Type)
@@ -109,12 +134,12 @@ func (a *Aggregate) Bind(s *Scope) (args []*scalar.Expr, result types.Type, all 
 		return nil, result, all
 	}
 	if i := a.Fn.Mismatch(have...); i >= 0 {
-		msg := fmt.Sprintf("%s() needs %s, %s", a.Fn.Name, a.Fn.Takes[i], args[i].Describe())
+		msg := fmt.Sprintf("%s() needs %s, %s", a.Called, a.Fn.Takes[i], args[i].Describe())
 		return nil, result, scalar.Errors{{Offset: a.Args[i].Offset(), Msg: msg}}
 	}
 	for i := range args {
 		if a.Fn.Takes[i] == aggfunc.Condition {
-			args[i], all = a.Args[i].BindAs(s, a.Fn.Name+"()", types.Bool.Type)
+			args[i], all = a.Args[i].BindAs(s, a.Called+"()", types.Bool.Type)
 			if len(all) > 0 {
 				return nil, result, all
 			}

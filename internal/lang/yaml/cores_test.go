@@ -57,7 +57,7 @@ streams:
     from: [views, buys]
     steps:
       - group_by: [user]
-      - batch_aggregate: {n: count(), sum: sum(x), ns: collect(n), users: distinct(user)}
+      - batch_aggregate: {n: count(), sum: sum(x), ns: collect(n), users: approx_count_distinct(user)}
       - set: {share: 10 / (n - 1)}
   chained:
     from: [per_batch, views]
@@ -79,7 +79,7 @@ streams:
           p90: quantile(n, 0.9)
           spread: variance(share)
           at: max_by(n, share)
-          ns: distinct(n)
+          ns: approx_count_distinct(n)
   all:
     from: [views, buys]
     steps:

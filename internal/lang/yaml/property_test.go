@@ -76,7 +76,7 @@ streams:
           users: top(user, 2, f)
           least: min_by(tag, f)
           greatest: max_by(_offset, n)
-          tags: distinct(tag)
+          tags: approx_count_distinct(tag)
           median: quantile(n, 0.5)
           spread: variance(f)
           deviation: stddev(n)

@@ -68,7 +68,7 @@ sinks:
 func TestMovingFramesHaveEveryFunction(t *testing.T) {
 	build := parsed(t, ttlHead[:strings.Index(ttlHead, "  plain:")]+`
 streams:
-  s: {from: timed, steps: [{over: {rows: 2, set: {id: first(n), all: collect(n), y: distinct(k)}}}, {set: {x: "all[len(all) - 1]"}}, `+countRows+`]}
+  s: {from: timed, steps: [{over: {rows: 2, set: {id: first(n), all: collect(n), y: approx_count_distinct(k)}}}, {set: {x: "all[len(all) - 1]"}}, `+countRows+`]}
 `)
 	r := enginetest.Run(t, build(),
 		enginetest.Input{"timed": {timedRecord("a", 9, 100), timedRecord("b", 5, 102), timedRecord("a", 7, 101), timedRecord("a", 0, 200)}},

@@ -99,7 +99,7 @@ func (p *pipeline) checkKeptValues(in relation, counts engine.Updating[counted])
 		FROM d o GROUP BY g`, in.name, fmt.Sprintf(list, "id", -1), fmt.Sprintf(list, "id, v", 2), fmt.Sprintf(list, "id DESC, v DESC", 2),
 		fmt.Sprintf(list, "id, v", 1), fmt.Sprintf(list, "id DESC, v DESC", 1)),
 		"filter: v != nil", "group_by: [g]", `aggregate: {a: collect(v), b: "first_n(v, 2)", c: "last_n(v, 2)", `+
-			`d: first(v), e: last(v), f: distinct(v), q: "quantile(v, 0.5)"}`)
+			`d: first(v), e: last(v), f: approx_count_distinct(v), q: "quantile(v, 0.5)"}`)
 	order := engine.Ascending(wholeRow)
 	engine.AggregateRows(engine.GroupRows(engine.MapRows(counts, rowOf).Filter(hasV), byG.of), "kept",
 		engine.Collect("a", valueV, order), engine.FirstN("b", 2, valueV, order), engine.LastN("c", 2, valueV, order),

@@ -135,7 +135,7 @@ func (st *stepDecl) arguments() []*expr.Expr {
 func (s *aggregateStep) definition() string {
 	var parts []string
 	for _, a := range s.aggs {
-		parts = append(parts, a.name+" = "+a.n.Text)
+		parts = append(parts, a.name+" = "+a.call.PlanText)
 	}
 	if ttl := s.ttl.Get(); ttl != nil {
 		parts = append(parts, ttl.String())
@@ -270,7 +270,7 @@ func (st *stepDecl) checkValues(c *typeChecker, p *path, values []rel.Value, fir
 		}
 		v := rel.NewValue(types.Field{Name: d.name, Type: t}, d.call.Fn, d.call.Param, d.n.Text, args)
 		if v.Arg == vec.List {
-			c.Add(d.n.Place(0), "", "%s() of lists is not available", d.call.Fn.Name)
+			c.Add(d.n.Place(0), "", "%s() of lists is not available", d.call.Called)
 		}
 		if first {
 			values = append(values, v)

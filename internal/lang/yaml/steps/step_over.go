@@ -87,7 +87,7 @@ func parseOver(b *modeler, st *stepDecl, _ *setting.Node) stepOp {
 func (s *overStep) definition() string {
 	var values []string
 	for _, a := range s.aggs {
-		values = append(values, a.name+" = "+a.n.Text)
+		values = append(values, a.name+" = "+a.call.PlanText)
 	}
 	text := "over"
 	switch {

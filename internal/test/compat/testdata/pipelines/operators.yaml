@@ -49,7 +49,7 @@ streams:
     steps:
       - group_by: [kind]
       - aggregate:
-          users: distinct(user)
+          users: approx_count_distinct(user)
           median: quantile(n, 0.5)
           greatest: top(n, 3)
           heaviest: top(user, 2, n)
