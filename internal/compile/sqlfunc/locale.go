@@ -22,7 +22,7 @@ type Locale struct {
 	Unicode bool
 	// LibcCase keeps the case rules of the C library although Collation is one of ICU.
 	LibcCase bool
-	// Collation orders the texts that have no other. If it is empty, all are ordered by code point, and none can have one.
+	// Collation orders the texts that have no other. If it is empty, all are ordered by code point.
 	Collation string
 	// AdHoc is set for the query of a reader, which must not build large values while it is bound. It changes no result.
 	AdHoc bool

@@ -2,9 +2,12 @@ package sqlfunc
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"unicode"
+
+	"github.com/tridentd/tridentd/internal/compile/scalar"
 )
 
 // This file has what Locale.Unicode changes: the case of letters, and the classes of regular expressions. Like the C
@@ -43,6 +46,13 @@ func inUnicode(ofLibc, ofICU *function) localFunc {
 		}
 		return ofLibc.apply(args, Type{})
 	}
+}
+
+// FollowsUnicode reports whether a node of an expression has the case rules or the classes of Locale.Unicode.
+func FollowsUnicode(n *scalar.Expr) bool {
+	isCall := func(f *function) bool { return n.Func == f.scalar }
+	isRegex := n.Op == scalar.Apply && n.Name == unicodeRegex
+	return isRegex || slices.ContainsFunc([]*function{unicodeLower, unicodeUpper, unicodeInitcap, unicodeFolded}, isCall) || FollowsICU(n)
 }
 
 func isUnicodeAlphanumeric(r rune) bool {

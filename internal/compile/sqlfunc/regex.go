@@ -229,6 +229,9 @@ func (t *translator) quantified(p piece) piece {
 	return q
 }
 
+// onlyASCII ends the advice for what a pattern cannot have under Locale.Unicode.
+const onlyASCII = `or choose the rules of ASCII with COLLATE "C" or SET lc_ctype = 'C'`
+
 // classes are the escapes for sets of characters, and constraints those for positions. In Go, both know only ASCII.
 var (
 	classes = map[rune]string{
@@ -262,7 +265,7 @@ func (t *translator) atom() piece {
 		}
 		if t.unicode && (r == 'y' || r == 'Y') {
 			t.fail(pgerror.FeatureNotSupported,
-				`has a word boundary, which is not supported with lc_ctype = 'C.UTF-8'; write (?:^|\W) or (?:\W|$)`)
+				`has a word boundary, which is supported only for ASCII; write (?:^|\W) or (?:\W|$), `+onlyASCII)
 		}
 		if constraints[r] != "" {
 			return piece{text: constraints[r], empty: true, anchor: true}
@@ -288,7 +291,7 @@ func (t *translator) class(class string) string {
 	switch {
 	case !ok:
 		t.fail(pgerror.FeatureNotSupported,
-			"has the class "+class+", which is not supported with lc_ctype = 'C.UTF-8'; list the characters")
+			"has the class "+class+", which is supported only for ASCII; list the characters, "+onlyASCII)
 	case t.classes > maxUnicodeClasses:
 		t.fail(pgerror.InvalidRegularExpression, "has too many classes")
 	}

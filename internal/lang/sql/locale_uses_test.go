@@ -38,7 +38,7 @@ func TestWhichQueriesDependOnTheLocale(t *testing.T) {
 		{query: "SELECT to_jsonb(at) FROM t", zone: true},
 		{query: "SELECT loud FROM t", caseRules: true},
 		{query: "SELECT id FROM t ORDER BY lower(s)", caseRules: true},
-		{query: `SELECT id FROM t WHERE s ~ '\ya'`, caseRules: true},
+		{before: "SET lc_ctype = 'C';", query: `SELECT id FROM t WHERE s ~ '\ya'`, caseRules: true},
 		{query: "WITH RECURSIVE r AS (SELECT s FROM t UNION SELECT lower(s) FROM r) TABLE r", caseRules: true},
 		{query: "WITH RECURSIVE r AS (SELECT now() AS at UNION SELECT date_trunc('day', at) FROM r) TABLE r", zone: true},
 		{before: layered, query: "TABLE v20", zone: true},

@@ -423,7 +423,7 @@ func longTexts(w *world) {
 		if !strings.Contains(pattern, "*?") {
 			re.Longest()
 		}
-		got, err := w.ask(r, fmt.Sprintf(`SELECT regexp_replace('%s', '%s', '<\&\1>', 'g')`, text, pattern), time.Minute)
+		got, err := w.ask(r, fmt.Sprintf(`SELECT regexp_replace('%s' COLLATE "C", '%s', '<\&\1>', 'g')`, text, pattern), time.Minute)
 		if want := re.ReplaceAllString(text, "<${0}${1}>"); err != nil || got[1] != want {
 			w.Errorf("%s: got %.80q, %v; want %.80q", pattern, got, err, want)
 		}

@@ -105,6 +105,9 @@ func (e *Engine) newCatalog(snap *pebblestate.Snapshot) (*Catalog, error) {
 	c.Locale.Collation = d.Collation
 	c.answers = e.answers
 	c.outline = e.answers.Outline()
+	if c.outline == nil && len(d.Queries) == 0 { // in YAML and Go, all letters have a case
+		c.Locale.Unicode = true
+	}
 	c.speller = e.answers.Speller()
 	c.functions, _ = e.answers.Functions().(*scalar.Functions)
 	c.plans.limit = int64(e.limits.Memory().Size()) / cacheShare

@@ -91,7 +91,7 @@ func (p *PostgresServer) Addr(tb testing.TB) string {
 	return u.Host
 }
 
-// CollationC is the option of Database for the collation that SQL pipelines have.
+// CollationC is the option of Database for the order of text that SQL pipelines have by default.
 const CollationC = "TEMPLATE template0 ENCODING 'UTF8' LOCALE 'C'"
 
 // Database makes a database with a unique name and returns its URL. It is removed when the test ends. The options are

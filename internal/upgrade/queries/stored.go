@@ -76,7 +76,8 @@ func compileStoredText(was *plan.Definition, p *plan.Plan) *plan.Plan {
 		}
 	}
 	is := p.Definition
-	sameLocale := was.TimeZone == is.TimeZone && was.UnicodeCase == is.UnicodeCase && was.Collation == is.Collation
+	sameCase := is.UnicodeCase || !was.UnicodeCase // the step ascii-case covers the other default of earlier releases
+	sameLocale := was.TimeZone == is.TimeZone && sameCase && was.Collation == is.Collation
 	sameTypes := len(was.Adopted)+len(is.Adopted) == 0 || reflect.DeepEqual(was.Adopted, is.Adopted)
 	if !sameLocale || !sameTypes || !reflect.DeepEqual(was.Import, is.Import) {
 		return nil

@@ -324,7 +324,6 @@ func (b *Binder) bind(n *ast.Node, s Scope) sqlfunc.Value {
 			return b.noteCollation(n, key)
 		}
 	}
-	b.checkCaseRules(n)
 	v := b.deriveCollation(n, b.node(n, s))
 	if v.Bad() || b.exhausted() || !b.affordable(v, position(n)) {
 		return sqlfunc.Value{}

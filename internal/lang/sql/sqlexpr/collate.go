@@ -5,10 +5,10 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
-	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 )
 
-// Without SET lc_collate, text always has the order of the collation C, and the case rules of lc_ctype.
+// Without SET lc_collate, text always has the order of the collation C. It has the case rules of lc_ctype, unless
+// COLLATE "C" switches those off.
 
 // IsCollationC reports whether a clause names the collation in which only A to Z have a case.
 func IsCollationC(c *ast.CollateClause) bool {
@@ -33,35 +33,16 @@ func (b *Binder) collate(c *ast.CollateClause, s Scope) sqlfunc.Value {
 		return sqlfunc.Value{}
 	case !v.Bad() && !sqlfunc.IsCollatable(v.Type):
 		return b.Errorf(pgerror.DatatypeMismatch, at, "", "%s has no collation", v.Type)
-	case b.Locale.Collation != "":
-		v.Collation = sqlfunc.Collation{Name: name, Explicit: true}
-	case name != "" && !IsCollationC(c):
+	case b.Locale.Collation == "" && name != "" && !IsCollationC(c):
 		return b.Errorf(pgerror.UndefinedObject, at,
 			"add SET lc_collate = 'C' to the pipeline's SQL file, or name another default there",
 			"the collation %s needs the setting lc_collate; without it, text is compared byte by byte", name)
+	case b.tracksCollations():
+		v.Collation = sqlfunc.Collation{Name: name, Explicit: true}
 	}
 	v.Collated = IsCollationC(c)
 	return v
 }
 
-// checkCaseRules reports a COLLATE "C" that would switch off the case rules of lc_ctype for a call or an operator.
-func (b *Binder) checkCaseRules(n *ast.Node) {
-	if !b.Locale.Unicode || b.Locale.Collation != "" {
-		return
-	}
-	name := unqualified(n.GetAExpr().GetName())
-	if call := n.GetFuncCall(); call != nil {
-		name = FuncName(call)
-	}
-	if !sqlfunc.UsesCaseRules(name) {
-		return
-	}
-	parse.Walk(n, func(inner *ast.Node) bool {
-		if c := inner.GetCollateClause(); IsCollationC(c) {
-			b.Errorf(pgerror.FeatureNotSupported, int(c.Location),
-				"leave it out, or use translate() to change only A to Z",
-				"COLLATE cannot replace the case rules of lc_ctype")
-		}
-		return inner.GetSubLink() == nil
-	})
-}
+// tracksCollations reports whether the collation of a value can change a result.
+func (b *Binder) tracksCollations() bool { return b.Locale.Collation != "" || b.Locale.Unicode }

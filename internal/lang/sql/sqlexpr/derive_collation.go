@@ -11,11 +11,11 @@ import (
 )
 
 // The collation of an expression follows from those of its operands, whatever it computes. So it is derived here from
-// the syntax, and no function has to pass it on. Without SET lc_collate, no value has one.
+// the syntax, and no function has to pass it on. Without SET lc_collate, the only one is C.
 
 // deriveCollation gives the value of a node its collation. The operands have just been bound.
 func (b *Binder) deriveCollation(n *ast.Node, v sqlfunc.Value) sqlfunc.Value {
-	if b.Locale.Collation == "" || v.Bad() {
+	if !b.tracksCollations() || v.Bad() {
 		return v
 	}
 	c := v.Collation

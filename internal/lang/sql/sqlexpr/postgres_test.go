@@ -126,7 +126,7 @@ func (j *judge) asText(t *testing.T, v sqlfunc.Value, rows *vec.Rows) (all []str
 
 // limits matches the errors for what PostgreSQL has and we lack, which the reference lists.
 var limits = regexp.MustCompile(`years 1 to 9999|cannot be infinite|extract cannot take an infinite|has a word boundary|` +
-	`more than 1000 digits|one dimension|COLLATE cannot replace the case rules`)
+	`more than 1000 digits|one dimension`)
 
 func agree(got, want string) bool {
 	return got == want || isFailure(got) && (codeOf(got) == codeOf(want) || limits.MatchString(got))

@@ -13,11 +13,8 @@ import (
 
 // columnCollation returns sqlquery.Column.Collation. It warns of a COLLATE that has no effect.
 func (r *reader) columnCollation(t *Table, column string, def *ast.ColumnDef) string {
-	if r.Locale.Collation != "" || def.CollClause == nil {
+	if r.Locale.Collation != "" || def.CollClause == nil || sqlexpr.IsCollationC(def.CollClause) {
 		return r.declaredCollation("column "+column+" of "+t.Name, def.TypeName, def.CollClause)
-	}
-	if r.Locale.Unicode && sqlexpr.IsCollationC(def.CollClause) {
-		r.warnf("column %s of %s has the case rules of lc_ctype, and not those of its collation", column, t.Name)
 	}
 	written := parse.Names(def.CollClause.Collname)
 	if name, err := sqlexpr.CollationNamed(def.CollClause.Collname); err != nil || collation.IsLinguistic(name) {
@@ -29,11 +26,11 @@ func (r *reader) columnCollation(t *Table, column string, def *ast.ColumnDef) st
 
 // declaredCollation returns the collation of a column or a domain, or "" for the default. clause may be nil.
 func (r *reader) declaredCollation(owner string, t *ast.TypeName, clause *ast.CollateClause) string {
-	if r.Locale.Collation == "" {
-		return ""
-	}
 	if clause == nil {
 		return r.binder.TypeCollation(t)
+	}
+	if r.Locale.Collation == "" && (!r.Locale.Unicode || !sqlexpr.IsCollationC(clause)) {
+		return ""
 	}
 	name, err := sqlexpr.CollationNamed(clause.Collname)
 	if err != nil { // a dump must stay readable

@@ -3,6 +3,7 @@ package sqlfile
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -37,6 +38,8 @@ func onlyStyle(supported string) func(sqlfunc.Locale, string) (sqlfunc.Locale, e
 // readLocale reads the SET statements of localeSetters. They hold for the whole file, wherever they stand.
 func (r *reader) readLocale() {
 	r.LocaleLines = map[string]int{}
+	// The source of a database compares its case rules with those of C, and has the file name any others.
+	r.Locale.Unicode = !r.readsDatabase()
 	for _, statement := range r.Statements {
 		s := statement.Stmt.GetVariableSetStmt()
 		name, at := strings.ToLower(s.GetName()), r.skipBlank(int(statement.StmtLocation))
@@ -63,6 +66,21 @@ func (r *reader) readLocale() {
 			r.errorf(int(written.Location), "", "%v", err)
 		}
 	}
+}
+
+// readsDatabase reports whether the file copies tables from PostgreSQL. It is valid before the first pass.
+func (r *reader) readsDatabase() bool {
+	written := map[string]bool{}
+	for _, s := range r.Statements {
+		if insert := s.Stmt.GetInsertStmt(); insert != nil {
+			written[insert.Relation.Relname] = true
+		}
+	}
+	isCopied := func(s *ast.RawStmt) bool {
+		table := s.Stmt.GetCreateStmt()
+		return table != nil && optionOf(s.Stmt, "connector") == "postgres" && !written[table.Relation.Relname]
+	}
+	return r.Merged != nil || slices.ContainsFunc(r.Statements, isCopied)
 }
 
 // localeValue returns the value of a SET as text. Only extra_float_digits can be written as a number.

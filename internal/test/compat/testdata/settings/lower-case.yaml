@@ -1,0 +1,4 @@
+# Only A to Z have a case.
+- in: ["*/q21.sql"]
+  from: "CREATE TABLE bids"
+  to: "SET lc_ctype = 'C'; CREATE TABLE bids"
