@@ -98,6 +98,7 @@ func LookupAsOf[T any, K comparable, V, R any](
 
 	out := outputOf[R](o)
 	out.timed = true
+	out.n.nullKeys = separateNulls[K](o.e, plan.HasNull)
 	stageOf(o.e, out, func(t *operatorTask[R], key, b []byte) error {
 		at, b, err := value.DecodeBinary(b)
 		if err != nil {
@@ -207,6 +208,9 @@ func (p *Pipeline) linkAsOf(index map[*sourceDef]int) {
 
 // find returns the row that a key had at a time, or nil. If the state cannot be read, it fails the task.
 func (l *asOf[T, K, V]) find(rc *rec, key []byte, at int64) (*V, error) {
+	if l.o.e.NullKeys.MatchesNothing(key) {
+		return nil, nil
+	}
 	e := l.table.exchange
 	version, err := asof.VersionAt(rc.tc, e.OwnState().Schema.Name, e.IndexState().Schema.Name, key, at)
 	rc.fail(err)

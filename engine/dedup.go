@@ -14,13 +14,14 @@ import (
 )
 
 // Dedup keeps the first value of each key and drops the later ones, in whichever batch they arrive. Values keep their
-// event times and their order within a partition.
+// event times and their order within a partition. Each value whose whole key is null passes: see [Stream.NullsEqual].
 //
 // The keys are stored in a state called name: indefinitely or, with a ttl, for that long after their first value. With
 // a ttl in event time, a value is dropped only if it is less than the ttl before or after one that has passed. The type
 // of the values must have only exported fields.
 func Dedup[K comparable, T any](s Stream[T], name string, key func(T) K, ttl ...Expiry) Stream[T] {
 	o := newOperator(name, inputOf(s))
+	nullKeys := separateNulls[K](o.e, plan.IsAllNull)
 	wire := deduplicate(s, o, false, key, ttl)
 	if wire == nil {
 		return outputOf[T](o)
@@ -36,6 +37,7 @@ func Dedup[K comparable, T any](s Stream[T], name string, key func(T) K, ttl ...
 	*o.p.orderOf(o.e) = roworder.Step{Inputs: []*roworder.Step{keys}, Emits: roworder.Forwarded}
 	out := outputOf[T](o)
 	out.timed = s.timed
+	out.n.nullKeys = nullKeys
 	stageOf(o.e, out, func(t *operatorTask[T], _, b []byte) error {
 		v, r, err := readCarried(wire, b)
 		if err == nil {
@@ -51,9 +53,11 @@ func Dedup[K comparable, T any](s Stream[T], name string, key func(T) K, ttl ...
 // its key's last value. Unlike [Latest], it keeps no table that could be looked up or queried. Otherwise see [Dedup].
 func DedupLast[K comparable, T any](s Stream[T], name string, key func(T) K, ttl ...Expiry) Updating[T] {
 	o := newOperator(name, inputOf(s))
+	nullKeys := separateNulls[K](o.e, plan.IsAllNull)
 	wire := deduplicate(s, o, true, key, ttl)
 	out := outputOf[identified[T]](o)
 	out.timed = s.timed
+	out.n.nullKeys = nullKeys
 	if wire == nil {
 		return updatingOf(out)
 	}
@@ -61,6 +65,7 @@ func DedupLast[K comparable, T any](s Stream[T], name string, key func(T) K, ttl
 	o.p.report.updating(name, columnNames(from.key))
 	o.obstacle = "DedupLast stores only keys, unlike Latest"
 	readableStageOf(o, out, func(t *operatorTask[identified[T]], key, b []byte) error {
+		key, b = dedup.ReadLast(*nullKeys, key, b)
 		id := from.changed(&t.rc, key, &t.buf)
 		if b == nil { // the key has expired
 			return nil

@@ -17,7 +17,8 @@ import (
 )
 
 // Join joins the values of a and b that have equal keys and event times at most within apart, in whichever batches they
-// arrive: an inner interval join. Both streams need event times. Null keys are equal to each other, as in [GroupBy].
+// arrive: an inner interval join. Both streams need event times. A key with a null matches nothing: see
+// [Stream.NullsEqual].
 //
 // A value waits in the join's state until the watermark of both streams has passed the last time at which a match could
 // come. A pair is emitted in the batch that brings its later value. An outer join emits an unmatched value when it
@@ -150,6 +151,7 @@ func joinInTime[K comparable, A, B, R any](
 ) Stream[R] {
 	p := a.p
 	out, e, index := rowsStage[R](p, j.kind, " "+j.match)
+	out.n.nullKeys = separateNulls[K](e, plan.HasNull)
 	unnamed := plan.UnnamedJoin{Kind: strings.ReplaceAll(j.kind, " ", "_"), Step: p.steps}
 	p.report.dependsOnBatches(&out.n.step, lateByBatches)
 	after(out.flow, a.flow)

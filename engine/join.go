@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/probe"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -12,7 +13,7 @@ import (
 //
 //   - Values in different batches never match, so the result depends on batch boundaries. Those are recorded, so a
 //     replay gives the same result. To match by event time instead, use [Join].
-//   - Null keys are equal to each other, as in [GroupBy].
+//   - A key with a null matches nothing: see [Stream.NullsEqual].
 //   - Values are serialized between tasks, so all fields of their types must be exported.
 //   - Values are ordered by source id, topic, partition and offset. The rows of a key are ordered by the later of their
 //     values, then by the earlier one, so swapping the sides changes neither the rows nor their order.
@@ -53,16 +54,20 @@ func BatchFullJoin[K comparable, A, B, R any](a Stream[A], b Stream[B], keyA fun
 // BatchAntiJoin keeps the values of a for which b has none with the same key in the batch.
 func BatchAntiJoin[K comparable, A, B any](a Stream[A], b Stream[B], keyA func(A) K, keyB func(B) K) Stream[A] {
 	l, r := Inner(GroupBy(a, keyA)), Outer(GroupBy(b, keyB))
-	return reduce("anti_join", []AnySide[K]{l, r}, func(*reduction, string) taker[K, A] {
-		return func(t *rowsTask[A], _ K, rows []row) {
-			if t.sides[1].size() > 0 {
+	out := reduce("anti_join", []AnySide[K]{l, r}, func(*reduction, string) taker[K, A] {
+		return func(t *rowsTask[A], _ K, rows []row, matchless bool) {
+			if t.sides[1].size() > 0 && !matchless {
 				return
 			}
-			for i := range rows {
-				t.send(t.sides[0].(*sideOf[A]).vals[rows[i].at], rows[i].time, rows[i].mayBeLate)
+			for _, r := range rows {
+				if r.side == 0 {
+					t.send(t.sides[0].(*sideOf[A]).vals[r.at], r.time, r.mayBeLate)
+				}
 			}
 		}
 	})
+	out.n.nullKeys = separateNulls[K](out.n.stage, plan.HasNull)
+	return out
 }
 
 // MultiJoin is [BatchMultiJoin] for branches of one source. It refuses streams of several sources, because their values
@@ -87,7 +92,7 @@ func BatchMultiJoin[K comparable, R any](f func(j *Joined[K]) R, first AnySide[K
 
 func joinBatch[K comparable, R any](kind string, sides []AnySide[K], f func(j *Joined[K]) R) Stream[R] {
 	out := reduce(kind, sides, func(r *reduction, step string) taker[K, R] {
-		return func(t *rowsTask[R], key K, rows []row) {
+		return func(t *rowsTask[R], key K, rows []row, matchless bool) {
 			j := &Joined[K]{Key: key, of: r, sides: t.sides, at: slices.Repeat([]int{-1}, len(t.sides))}
 			c := combiner{rows: rows, places: make([][]int, len(t.sides)), at: j.at}
 			for i := range rows {
@@ -105,9 +110,14 @@ func joinBatch[K comparable, R any](kind string, sides []AnySide[K], f func(j *J
 				}
 				return t.rc.err == nil
 			}
-			c.combine(len(rows), txstate.NoTime, true)
+			if matchless {
+				c.eachAlone(func(side int) bool { return sides[side].required() })
+			} else {
+				c.combine(len(rows), txstate.NoTime, true)
+			}
 		}
 	})
+	out.n.nullKeys = separateNulls[K](out.n.stage, plan.HasNull)
 	out.p.watch(&out.n.step, probe.Func1(&f))
 	return out
 }
@@ -120,6 +130,25 @@ type combiner struct {
 	missing int     // the number of sides that have rows, but no chosen row yet
 	at      []int   // by side: the chosen row's number within the side, or -1
 	emit    func(time int64, mayBeLate bool) bool
+}
+
+// eachAlone emits each row without any other, unless another side is required.
+func (c *combiner) eachAlone(isRequired func(side int) bool) {
+	for _, r := range c.rows {
+		needsMatch := false
+		for side := range c.at {
+			needsMatch = needsMatch || side != r.side && isRequired(side)
+		}
+		if needsMatch {
+			continue
+		}
+		c.at[r.side] = r.at
+		more := c.emit(r.time, r.mayBeLate)
+		c.at[r.side] = -1
+		if !more {
+			return
+		}
+	}
 }
 
 // combine emits each combination that completes the rows chosen so far with rows whose index is below limit. It returns

@@ -10,6 +10,8 @@ type stepName struct {
 	line         int            // the step's line in the plan, from 1; 0 if it cannot be renamed
 	stage        *plan.Exchange // the exchange that shares the step's name, or nil
 	renamed      func()         // if not nil, it is called after the step has been renamed
+	// nullKeys is the rule that NullsEqual changes. It is nil if the step has none.
+	nullKeys *plan.NullKeys
 }
 
 // named gives the operator a numbered label and adds it to the plan. Stream.Name may replace the label, so an operator

@@ -106,8 +106,8 @@ func (s *Side[K, T]) attach(r *reduction, index int) {
 	sendRows(s.g.s, r.e, r.index, index, 0, wire.Append, byKey(s.g))
 }
 
-// taker applies an operator to one group.
-type taker[K comparable, R any] func(t *rowsTask[R], key K, rows []row)
+// taker applies an operator to one group. matchless says that the key of a join has a null, and matches nothing.
+type taker[K comparable, R any] func(t *rowsTask[R], key K, rows []row, matchless bool)
 
 // reduce declares an operator that brings the values of several sides together by key. Each task calls begin to get the
 // function that processes its groups. A group that lacks a required side is skipped.
@@ -146,7 +146,7 @@ func reduce[K comparable, R any](kind string, sides []AnySide[K], begin func(r *
 			if err != nil {
 				return batch.NewError(batch.Permanent, batch.CodeInternal, e.Name, fmt.Errorf("key %s: %w", value.KeyText(k), err), "")
 			}
-			take(t, key, rows)
+			take(t, key, rows, e.NullKeys.MatchesNothing(k))
 			return nil
 		}
 		return t
@@ -164,7 +164,7 @@ func MultiReduce[K comparable, R any](f func(b *Batch, g *Group[K], emit func(R)
 		view := &Batch{step: step}
 		var held []R
 		emit := func(v R) { held = append(held, v) }
-		return func(t *rowsTask[R], key K, rows []row) {
+		return func(t *rowsTask[R], key K, rows []row, _ bool) {
 			rc := &t.rc
 			view.rc = rc
 			clear(held)

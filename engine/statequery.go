@@ -17,7 +17,8 @@ import (
 
 // StateQuery calls f with each value and the state's row for its key, or nil if there is none. It is Trident's
 // stateQuery with MapGet. The row is shared and must not be modified. V is the aggregate's value (int64 for a count),
-// or the struct of accumulators given to agg.Fields. For a state with windows, use [WindowQuery].
+// or the struct of accumulators given to agg.Fields. For a state with windows, use [WindowQuery]. A key with a null finds
+// no row: see [Stream.NullsEqual].
 //
 // The state includes the updates of the current batch, so the result depends on batch boundaries. Those are recorded,
 // so a replay gives the same result. The values keep their order and event times. All fields of T must be exported.
@@ -72,7 +73,7 @@ func queryAggregate[V, R, T any, K comparable](s Stream[T], st *State[K], f func
 		st.exchange.Rows().NeedWholeRows()
 	}
 	keyColumns := st.exchange.Rows().Schema.Key
-	return queryRows(s, "state_query", plantext.GoStateQuery, st.p, st.name, keyColumns, key, f, func() func([]byte, *V) error {
+	return queryRows[K](s, "state_query", plantext.GoStateQuery, st.p, st.name, keyColumns, key, f, func() func([]byte, *V) error {
 		dec, err := decoderOf[V](cols, written)
 		if err != nil {
 			panic(err) // the same call succeeded above
@@ -140,7 +141,7 @@ func lookupInState[T any, K comparable, V, R any](s Stream[T], t Table[K, V], ke
 	}
 	s.p.watchKey(new("lookup in "+t.name), probe.Func1(&key))
 	encodeKey := func(dst []byte, v T) ([]byte, error) { return keys.Encode(dst, key(v)) }
-	return queryRows(s, "lookup", plantext.GoLookup, t.p, t.name, t.moving.Schema.Key, encodeKey, f,
+	return queryRows[K](s, "lookup", plantext.GoLookup, t.p, t.name, t.moving.Schema.Key, encodeKey, f,
 		func() func([]byte, *V) error { return rows.DecodeInto })
 }
 
@@ -148,7 +149,7 @@ func lookupInState[T any, K comparable, V, R any](s Stream[T], t Table[K, V], ke
 const maxKnownBytes, perKnownRow = 4 << 20, 128
 
 // queryRows declares a lookup in the named state, which calls f with each value and the row of its key.
-func queryRows[T, V, R any](
+func queryRows[K comparable, T, V, R any](
 	s Stream[T], kind string, verb plantext.Verb, owner *Pipeline, name string, keyColumns []state.Column,
 	key func(dst []byte, v T) ([]byte, error), f func(v T, row *V) R, decoder func() func([]byte, *V) error,
 ) Stream[R] {
@@ -157,6 +158,7 @@ func queryRows[T, V, R any](
 	p.report.dependsOnBatches(&out.n.step, "finds the row of "+name+" as the current batch leaves it")
 	e.Kind = &plan.Lookup{State: name}
 	e.KeyColumns = keyColumns
+	out.n.nullKeys = separateNulls[K](e, plan.HasNull)
 	after(out.flow, s.flow)
 	p.watchLookup(&out.n.step, probe.Func2(&f))
 	step := plantext.Lookup{Verb: verb, State: name}.String()
@@ -181,7 +183,7 @@ func queryRows[T, V, R any](
 		t.begin = func() { clear(known); knownBytes = 0 }
 		t.take = func(t *rowsTask[R], key []byte, rows []row) error {
 			found, ok := known[string(key)]
-			if !ok {
+			if !ok && !e.NullKeys.MatchesNothing(key) {
 				// The read goes to the batch's state or to a query's snapshot, and does not need to be cancelled.
 				b, ok, err := t.rc.tc.State(name).Get(context.Background(), key)
 				if err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/change/plantext"
 	"github.com/tridentd/tridentd/internal/op/asof"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -50,6 +51,7 @@ func LookupRowsAsOf[T any, K comparable, V, R any](
 		})
 
 	out, from := outputOf[identified[R]](o), newProducer(o.e, o.index, slices.Concat(keys, rows))
+	out.n.nullKeys = separateNulls[K](o.e, plan.HasNull)
 	readableStageOf(o, out, func(t *operatorTask[identified[R]], key, b []byte) error {
 		released, err := asof.ReadReleased(b)
 		if err != nil {

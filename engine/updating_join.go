@@ -2,7 +2,6 @@ package engine
 
 import (
 	"cmp"
-	"fmt"
 	"reflect"
 	"slices"
 	"time"
@@ -15,8 +14,8 @@ import (
 )
 
 // JoinRows returns f of each pair of current rows of a and b that have equal keys: an inner join without a time bound.
-// A change on either side updates the result. Null keys are equal to each other, as in [GroupBy]. Use [MatchRows] to
-// treat nulls as SQL does, or to add further conditions.
+// A change on either side updates the result. A key with a null matches nothing: see [Updating.NullsEqual]. Use
+// [MatchRows] to add further conditions.
 //
 // The operator's state is called name. It holds each row until it is retracted, so it grows without bound if a side is
 // append-only. With a ttl, a row is kept at most that long after its last change. Expiry retracts the row's results,
@@ -143,9 +142,9 @@ func joinRows[K comparable, A, B, R any](
 	if settings != "" {
 		rows = append(rows, state.Column{Name: j.kind + settings})
 	}
-	if j.nulls == "" && canBeNull(keys) {
-		o.p.report.warnings = append(o.p.report.warnings, fmt.Sprintf("join %s: its key can be null, and all such rows match each other; "+
-			"use engine.MatchRows with NullsDistinct for the rule of SQL, or with NullsEqual if that is intended", name))
+	nullKeys := &o.e.NullKeys
+	if j.nulls != nullsDistinct { // which is among the operator's own settings
+		nullKeys = separateNulls[K](o.e, plan.HasNull)
 	}
 	o.retract(unionOf(a.producers, b.producers), slices.Concat(keys.Columns(), rows))
 	if x.after > 0 {
@@ -174,6 +173,10 @@ func joinRows[K comparable, A, B, R any](
 	sendChanges(b, o, keyEncoder(keys, keyB), sideEncoder(o, x, 1, j.atB, wireB))
 
 	out := updatingOf(outputOf[identified[R]](o)).withOld(new(oldRows[R]))
+	out.s.n.nullKeys = nullKeys
+	if j.nulls == nullsEqual {
+		out.NullsEqual()
+	}
 	from = newProducer(o.e, o.index, slices.Concat(keys.Columns(), rows))
 	stored := o.stores(reflect.TypeFor[K]()).side(storedLeft, "left", reflect.TypeFor[A]())
 	stored.results = from

@@ -66,14 +66,14 @@ func MatchRows[K comparable, A, B any](a Updating[A], b Updating[B], keyA func(A
 	return Matching[K, A, B]{a: a, b: b, keyA: keyA, keyB: keyB}
 }
 
-// NullsDistinct makes a key that is null, or has a null field, match nothing, as in SQL.
+// NullsDistinct makes a key that is null, or has a null field, match nothing, as in SQL. That is also the default,
+// but adding or removing the call needs a rebuild of the join's state.
 func (m Matching[K, A, B]) NullsDistinct() Matching[K, A, B] {
 	m.nulls = nullsDistinct
 	return m
 }
 
-// NullsEqual makes null equal to null. That is the default, but if a key can be null, the command validate warns unless
-// you choose explicitly.
+// NullsEqual makes null equal to null, like [Updating.NullsEqual] after the join.
 func (m Matching[K, A, B]) NullsEqual() Matching[K, A, B] {
 	m.nulls = nullsEqual
 	return m
@@ -154,19 +154,6 @@ func (m Matching[K, A, B]) Anti(name string) Updating[A] {
 func joinMatching[K comparable, A, B, R any](m Matching[K, A, B], name string, j rowJoin[A, B, R]) Updating[R] {
 	j.matching = m.matching
 	return joinRows(j, m.a, m.b, name, m.keyA, m.keyB, m.ttl)
-}
-
-// canBeNull reports whether a key can be null or have a null field. It inspects the zero value of K, in which every
-// nullable field is null.
-func canBeNull[K comparable](keys *value.Codec[K]) bool {
-	key, err := keys.Encode(nil, *new(K))
-	for err == nil && len(key) > 0 {
-		var v value.Value
-		if v, key, err = value.DecodeKey(key); err == nil && v.IsNull() {
-			return true
-		}
-	}
-	return false
 }
 
 // pairCondition returns the join.Condition of Matching.Where.

@@ -75,7 +75,8 @@ func TopRanks[K comparable, T any](g GroupedRows[K, T], name string, ranks Ranks
 
 // DedupRows is [Dedup] with a [TTL] for an updating stream. Of the current rows of each group, it returns the first in the
 // given order, then the first whose time is at least ttl later, and so on. The order must ascend, and begin with that
-// time. For only the first or the last row of each group, use [TopN].
+// time. For only the first or the last row of each group, use [TopN]. Each row whose whole key is null passes: see
+// [Updating.NullsEqual].
 //
 // The state called name holds all current rows. [ReadRows] and the command query read the results by that name.
 func DedupRows[K comparable, T any](g GroupedRows[K, T], name string, order Order[T], ttl time.Duration) Updating[T] {
@@ -122,6 +123,10 @@ func selectRows[K comparable, T, R any](
 		N: ranks.N, Offset: ranks.Offset, Ties: topn.Ties(ranks.Ties), Descending: order.descending, AppendOnly: o.retractor == nil,
 		Gap: int64(ranks.gap),
 	}
+	var nullKeys *plan.NullKeys
+	if ranks.gap > 0 {
+		nullKeys = separateNulls[K](o.e, plan.IsAllNull)
+	}
 	topn.Install(o.e, o.rowsSchema(key, rows), op)
 	o.add(step + " per " + columnNames(key))
 	o.defineStates()
@@ -142,6 +147,7 @@ func selectRows[K comparable, T, R any](
 	})
 
 	out, from := outputOf[identified[R]](o), newProducer(o.e, o.index, identifies)
+	out.n.nullKeys = nullKeys
 	stored := o.stores(reflect.TypeFor[K]()).rows(reflect.TypeFor[T]()).sortedBy("", order.goTypes)
 	stored.results = from
 	if op.CanRewrite() {

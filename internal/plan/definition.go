@@ -331,7 +331,7 @@ func (p *Plan) Define(schemas []state.Schema) Definition {
 	settings := map[string]OperatorSettings{}
 	for _, e := range p.Exchanges {
 		if process := e.Process(); process != nil {
-			settings[process.State.Schema.Name] = process.State.Settings
+			settings[process.State.Schema.Name] = e.storedSettings()
 		}
 	}
 	d.States = slices.Grow([]StateDefinition(nil), len(schemas))

@@ -16,6 +16,8 @@ type Exchange struct {
 	Custom CustomAggregate
 	// Ordered gives each key its deltas by their order keys, instead of in task order. See package roworder.
 	Ordered bool
+	// NullKeys is read whenever an operator or a task of a join, a lookup or a deduplication is created.
+	NullKeys NullKeys
 	// OfSink is an index in Plan.Sinks if the exchange only sorts the records of that sink, and otherwise nil.
 	OfSink *int
 

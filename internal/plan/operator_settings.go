@@ -89,7 +89,10 @@ func (all OperatorSettings) Fit(was OperatorSettings) Fit {
 		if before.Value == now.Value {
 			continue
 		}
-		if !isListed {
+		switch {
+		case s.Name == NullsEqualSetting.Name: // only one of the two lists has it
+			now.Edit = s.Edit
+		case !isListed:
 			now.Edit = FitUnusable
 		}
 		cost = max(cost, slices.Index(fitsByCost, now.Edit))

@@ -14,6 +14,8 @@ type State struct {
 	Schema state.Schema
 	// Settings are those of the operator whose own state this is. It is nil if the Schema describes them all.
 	Settings OperatorSettings
+	// RetractsByNullRule says that the operator could not retract its results after a change of Exchange.NullKeys.
+	RetractsByNullRule bool
 	// Untyped is set for the own state of an operator in YAML or SQL.
 	Untyped Untyped
 

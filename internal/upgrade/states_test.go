@@ -48,7 +48,7 @@ streams:
 		{"retracting-operators", "s.over", "{over: {set: {x: sum(n)}}}"},
 		{"retracting-operators", "s.join", "{join: {with: timed, on: {k: k}, within: 1m, as: r}}"},
 		{"retracting-operators", "s.join", "{join: {with: timed, on: {k: k}, window: {tumbling: 1m}, as: r}}"},
-		{"event-ttl", "s.dedup", asEvents + "{dedup: {by: [n], ttl: 1h}}"},
+		{"event-ttl", "s.dedup", asEvents + "{dedup: {by: [n], ttl: 1h, nulls: equal}}"},
 		{"event-ttl", "s", asEvents + "{aggregate: {n: sum(n)}, ttl: 1h}"},
 		{"event-ttl", "s", asEvents + "{aggregate: {n: count_distinct(n)}, ttl: 1h}"},
 	} {

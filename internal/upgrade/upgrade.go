@@ -8,6 +8,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -46,7 +47,8 @@ type Store struct {
 // Finding names the stored results that today's rules compute differently, or may. The names are those of the stored
 // definition. Everything that is computed from these results is affected too, and need not be listed.
 type Finding struct {
-	// Step is the name of the step, and Cause says what the earlier release did. Examine sets both.
+	// Step is the name of the step, and Cause says what the earlier release did. Examine sets both, unless the
+	// step has spelled a Cause for the pipeline's language.
 	Step, Cause string
 
 	// States have wrong rows.
@@ -102,7 +104,7 @@ func Examine(ctx context.Context, s *Store) ([]Finding, error) {
 		}
 		if len(found.Names()) > 0 {
 			found.Step = step.name
-			found.Cause = step.cause
+			found.Cause = cmp.Or(found.Cause, step.cause)
 			findings = append(findings, found)
 		}
 	}

@@ -46,7 +46,7 @@ func (u *Dedup) derive(d *Deriver) Properties {
 		p.Producers = []Operator{u}
 	}
 	// After its first row has expired, a key can appear again.
-	if key, ok := u.ownKey(); ok && (u.Last || u.State.TTL == nil) {
+	if key, ok := u.ownKey(); ok && (u.Last || u.State.TTL == nil) && !u.NullKeys.MayPass() {
 		p.Key, p.Unique = key, true
 	}
 	return p

@@ -29,6 +29,8 @@ type Exchange struct {
 	Key     []types.Field `json:",omitempty"` // without the columns of a window
 	State   *State        `json:",omitempty"` // nil if the operator works within each batch
 	Results []Column      `json:",omitempty"` // the columns that the operator computes
+	// NullKeys is for a Join, a StateLookup, a Dedup, and a TopN that takes the place of a Dedup.
+	NullKeys plan.NullKeys `json:",omitzero"`
 	// KeepsCopy makes the operator store the updating rows that it receives even if Deriver.NeedsCopy does not require
 	// it. That is needed if it has not received all current rows of its producers through the steps that it has now.
 	KeepsCopy bool `json:",omitempty"`

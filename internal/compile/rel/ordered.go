@@ -51,7 +51,7 @@ func (t *TopN) derive(d *Deriver) Properties {
 	}
 	p.Producers = []Operator{t}
 	p.Key, p.Unique = t.ownKey()
-	if p.Unique && t.Ranking == RowNumber && !t.Spaced {
+	if p.Unique && t.Ranking == RowNumber && !t.Spaced && !t.NullKeys.MayPass() {
 		p.Key = append(p.Key, IDs(t.Results)...)
 	} else {
 		p.Key, p.Unique = d.carriedKey(&t.Shuffle, 0)

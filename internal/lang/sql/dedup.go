@@ -29,11 +29,11 @@ const dedupOption = "dedup"
 func dedupField() *setting.Field {
 	by := &setting.Field{
 		Name: "by", Kind: setting.List, Item: &setting.Field{Kind: setting.FieldRef}, Required: true,
-		Doc: "The columns that identify a record. Null equals null.",
+		Doc: "The columns that identify a record.",
 	}
 	return &setting.Field{
 		Name: dedupOption, Kind: setting.Object, Doc: "Keeps the first record of each key.",
-		Fields: append([]*setting.Field{by}, decl.TTLFields("")...),
+		Fields: append([]*setting.Field{by, decl.DedupNullsField()}, decl.TTLFields("")...),
 	}
 }
 
@@ -42,6 +42,7 @@ type dedup struct {
 	table    *sqlfile.Table
 	key      []sqlquery.Column
 	ttl      *plan.TTL
+	nulls    plan.NullRule
 	operator *rel.Dedup
 }
 
@@ -51,7 +52,7 @@ func (s *script) readDedup(t *sqlfile.Table) *dedup {
 	if n.Get("by") == nil {
 		return nil
 	}
-	d := &dedup{table: t, ttl: decl.TTLOf(n).Check(s.Reporter)}
+	d := &dedup{table: t, ttl: decl.TTLOf(n).Check(s.Reporter), nulls: decl.NullRuleOf(n)}
 	switch {
 	case t.Changes():
 		s.Add(n.KeyAt, "remove the option, or the PRIMARY KEY",
@@ -86,7 +87,40 @@ func (s *script) deduplicated(t *sqlfile.Table, records lower.Table) lower.Table
 		return records
 	}
 	s.dedups = append(s.dedups, d)
+	if !s.binder.Decl.Source(t.Name).FailsViews { // under that policy, a value concerns only the views that read it
+		records.Node = d.rejectUnfit(s.binder.Builder, records, s.readColumns(t))
+	}
 	return d.build(s.binder.Builder, records)
+}
+
+// readColumns names the columns of a table that the plans of the maintained queries need.
+func (s *script) readColumns(t *sqlfile.Table) []string {
+	var roots []*algebra.Node
+	for _, q := range s.queries {
+		if q.root != nil {
+			roots = append(roots, q.root)
+		}
+	}
+	return algebra.NeededColumns(roots...)[t.Name]
+}
+
+// rejectUnfit adds a step that rejects each record with a value that one of the read columns cannot hold. The queries would
+// find that only after the operator has stored the record's key, and the corrected record would then be a duplicate.
+func (d *dedup) rejectUnfit(b lower.Builder, records lower.Table, read []string) rel.Node {
+	step := &rel.Project{Step: rel.Step{From: records.Node, Label: d.label()}}
+	for _, c := range d.table.Columns {
+		if !slices.Contains(read, c.Name) || c.Name == d.table.Time { // the source has converted its time
+			continue
+		}
+		if e := sqlquery.Checked(d.table.Relation, c, records.Columns[c.Name].ID); e.Op != scalar.Column {
+			step.Exprs = append(step.Exprs, e)
+			step.Into = append(step.Into, b.NewColumn(types.Field{Type: e.Type}))
+		}
+	}
+	if len(step.Exprs) == 0 {
+		return records.Node
+	}
+	return step
 }
 
 // isRead reports whether a maintained query reads a table.
@@ -101,6 +135,7 @@ func (d *dedup) build(b lower.Builder, records lower.Table) lower.Table {
 	name := fmt.Sprintf("%s.%x", dedupOption, digest[:8])
 	in := &rel.Input{Exit: rel.Exit{Step: rel.Step{From: records.Node, Label: d.label()}, Path: b.NewPath()}}
 	x := rel.Exchange{Name: name, Stream: d.table.Name, State: &rel.State{Name: name, TTL: d.ttl}, Inputs: []*rel.Input{in}}
+	x.NullKeys = plan.NullKeys{Rule: d.nulls, Occur: !slices.ContainsFunc(d.key, d.isRequired)}
 	for _, c := range d.key {
 		key := records.Columns[c.Name]
 		value := sqlfunc.Value{X: sqlquery.Converted(c, key.ID), Type: c.Type}
@@ -127,6 +162,9 @@ func (d *dedup) build(b lower.Builder, records lower.Table) lower.Table {
 	}
 	return rows
 }
+
+// isRequired reports whether a record without a value in a column is rejected.
+func (d *dedup) isRequired(c sqlquery.Column) bool { return c.NotNull || c.Name == d.table.Time }
 
 func (d *dedup) label() string { return "table " + d.table.Name }
 
@@ -162,7 +200,7 @@ func (s *script) completeDedups(pl *plan.Plan) {
 	for _, d := range s.dedups {
 		pl.Exchanges, _ = ttl.ExpireByRows(pl.Exchanges, []string{d.operator.State.Name})
 		source := &def.Sources[slices.IndexFunc(def.Sources, func(p plan.Part) bool { return p.Name == d.table.Name })]
-		source.Settings = append(source.Settings, plan.Setting{Name: dedupOption, Value: d.text()})
+		source.Settings = append(source.Settings, plan.Setting{Name: dedupOption, Value: d.text() + d.nulls.Mark()})
 		state := def.State(d.operator.State.Name)
 		state.Paths = waysFrom([]string{d.table.Name}, "dedup "+d.storedText())
 		state.NeedsAllInput = false

@@ -221,13 +221,13 @@ func TestJoinInABatch(t *testing.T) {
 	determinism.Check(t, build, in...)
 }
 
-// Null keys meet each other, and -0 meets 0; a number doesn't meet its text.
+// With nulls: equal, null keys meet each other, and -0 meets 0; a number doesn't meet its text.
 func TestJoinKeys(t *testing.T) {
 	build := joining(t, "0s", `
   pairs:
     from: notes
     steps:
-      - join: {with: payments, on: {of: order, k: k}, per_batch: true, as: p}
+      - join: {with: payments, on: {of: order, k: k}, per_batch: true, nulls: equal, as: p}
       - set: {o: text, p: p.by}
       - group_by: [o, p]
       - aggregate: {n: count()}

@@ -78,7 +78,7 @@ streams:
 
 func TestWarningsOfJoinKeys(t *testing.T) {
 	for settings, want := range map[string]string{
-		"on: {n: n}":                  "n and n can both be null",
+		"on: {n: n}":                  "",
 		"on: {n: n}, nulls: equal":    "",
 		"on: {n: n}, nulls: distinct": "",
 		"on: {k: k}":                  "",

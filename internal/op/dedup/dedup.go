@@ -17,6 +17,10 @@
 //     forgotten, and then the varint expiry if that is earlier.
 //
 // A lifetime is two uvarints: the distance from the row's time to its expiry, and from there until it is forgotten.
+//
+// The last rows of the key that is all null have a further form: byte 2, the 8 bytes of the first expiry, the uvarint
+// serial number of the latest row, and an opstate.Map. Its keys are the expiry and the serial number of each row that has a
+// TTL, in 8 bytes each.
 package dedup
 
 import (
@@ -38,7 +42,8 @@ type Operator struct {
 	TTL   int64      `edit:"usable"`
 	Clock plan.Clock `edit:"usable"` // the clock that measures the TTL
 
-	val []byte
+	nullKeys plan.NullKeys
+	val      []byte
 }
 
 // AppendHeader appends the beginning of a delta: the row's event time, and whether the row has waited for the watermark,
@@ -63,7 +68,12 @@ func readDelta(b []byte) (delta, error) {
 // its TimeSources.
 func Install(e *plan.Exchange, keys state.Schema, op Operator) *plan.State {
 	own := &plan.State{Schema: keys, Clock: op.Clock, Settings: plan.SettingsOf("dedup", op)}
-	e.Kind = &plan.Process{State: own, NewOperator: func() plan.Operator { return new(op) }}
+	own.RetractsByNullRule = op.Last
+	e.Kind = &plan.Process{State: own, NewOperator: func() plan.Operator {
+		o := new(op)
+		o.nullKeys = e.NullKeys
+		return o
+	}}
 	return own
 }
 
@@ -79,7 +89,10 @@ func RestoreOrder(keys *plan.Exchange, reorder func() plan.StageTask) *plan.Exch
 }
 
 // Key implements plan.Operator.
-func (o *Operator) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
+func (o *Operator) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
+	if o.nullKeys.Passes(key) {
+		return o.passAll(c, old, deltas)
+	}
 	expires := o.Wake(old)
 	known := old != nil && (expires == plan.NoWake || expires > c.Now)
 	if known && (!o.Last || len(deltas) == 0) {

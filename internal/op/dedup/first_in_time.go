@@ -17,7 +17,10 @@ type firstInTime struct {
 }
 
 // Key implements plan.Operator.
-func (o *firstInTime) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
+func (o *firstInTime) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []byte, keep bool, err error) {
+	if o.nullKeys.Passes(key) {
+		return o.passAll(c, old, deltas)
+	}
 	if old != nil && wakeOf(old) == plan.NoWake { // it was stored before the state had a TTL
 		return old, true, nil
 	}

@@ -18,6 +18,7 @@ const headerSize = 1 + 8
 const (
 	longForm  = 0 // the rows in full
 	shortForm = 1 // one row that was on time, under a TTL of whole seconds
+	nullForm  = 2 // the last rows of the key that is all null
 )
 
 const second = int64(time.Second)

@@ -41,6 +41,9 @@ type Interval struct {
 	// inOneValue turns the maps off. Tests compare them with this layout.
 	inOneValue bool
 
+	nullKeys  plan.NullKeys
+	matchless bool // the current key matches nothing
+
 	condition Condition
 	kept      []joinRow // the rows that were waiting before the batch
 	fresh     []joinRow // the rows that the batch brings
@@ -196,6 +199,10 @@ func (o *Interval) key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]
 		}
 		o.fresh[i] = joinRow{side: side, time: time, wire: r.Rest()}
 	}
+	o.matchless = len(o.fresh) > 0 && o.nullKeys.MatchesNothing(key)
+	if o.matchless { // only the rows that will be emitted alone have to wait
+		o.fresh = slices.DeleteFunc(o.fresh, func(r joinRow) bool { return !o.Alone[r.side] })
+	}
 	sortRows(o.fresh)
 	if inMaps(old) || len(old) > maxJoinValue && !o.inOneValue {
 		return o.keyInMaps(c, key, old)
@@ -255,7 +262,7 @@ func (o *Interval) process(c *plan.KeyContext, drop func(*joinRow)) (waiting []j
 
 // match brings each fresh row together with the kept rows and the fresh ones before it.
 func (o *Interval) match(c *plan.KeyContext) error {
-	if len(o.fresh) == 0 {
+	if len(o.fresh) == 0 || o.matchless {
 		return nil
 	}
 	for side := range o.waited {
@@ -442,7 +449,7 @@ func InstallInterval(e *plan.Exchange, waiting state.Schema, op Interval) *plan.
 	newOperator := func() plan.Operator {
 		j := &Interval{
 			Within: op.Within, Between: op.Between, Window: op.Window, Pairs: op.Pairs, Alone: op.Alone,
-			ConditionCanFail: op.ConditionCanFail,
+			ConditionCanFail: op.ConditionCanFail, nullKeys: e.NullKeys,
 		}
 		if op.NewCondition != nil {
 			j.condition = op.NewCondition()

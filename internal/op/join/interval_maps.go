@@ -148,7 +148,7 @@ func (o *Interval) loadSide(c *plan.KeyContext, side int) {
 	}
 	load(nil, func(t int64) bool { return o.deadline(side, t) < c.Now })
 	oneSuffices := !o.Pairs && !o.Alone[side] && o.condition == nil // it only matters whether there is a match
-	for i := 0; i < len(o.fresh) && next != nil; i++ {
+	for i := 0; i < len(o.fresh) && next != nil && !o.matchless; i++ {
 		if o.fresh[i].side == side {
 			continue
 		}

@@ -48,7 +48,7 @@ func AppendSharedHead(dst []byte, mask uint64, id []byte) []byte {
 
 // Key implements plan.Operator. Retractions come first, because both versions of a row may have the same stored key.
 func (o *SharedIndex) Key(c *plan.KeyContext, key, _ []byte, _ [][]byte) (_ []byte, keep bool, err error) {
-	if o.NullsDistinct && hasNull(key) {
+	if o.NullsDistinct && plan.HasNull(key) {
 		return nil, false, nil
 	}
 	rows := c.Index.Part(0)

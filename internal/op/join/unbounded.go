@@ -7,7 +7,6 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/index"
-	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/op/updating"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -69,6 +68,7 @@ type Condition func(c *plan.KeyContext, left, right []byte, pairs int64) (bool, 
 func InstallUnbounded(e *plan.Exchange, rows state.Schema, op Unbounded, followed func() bool) *plan.State {
 	own := opstate.Install(e, rows, plan.Consolidated, func() plan.Operator {
 		o := new(op)
+		o.NullsDistinct = op.NullsDistinct || e.NullKeys.Rule == plan.NullsDistinct
 		if op.Times != nil {
 			o.Times = new(*op.Times) // it has a cache
 		}
@@ -82,6 +82,7 @@ func InstallUnbounded(e *plan.Exchange, rows state.Schema, op Unbounded, followe
 		return o
 	})
 	own.Settings = plan.SettingsOf("join", op)
+	own.RetractsByNullRule = true
 	process := e.Process()
 	process.IndexOnly = op.keepsRows()
 	if op.Shared != nil {
@@ -106,7 +107,7 @@ func (o *Unbounded) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []by
 	if old != nil {
 		o.expiry = enc.NewReader(old).Varint()
 	}
-	o.matchless = o.NullsDistinct && hasNull(key)
+	o.matchless = o.NullsDistinct && plan.HasNull(key)
 	for s := range o.sides {
 		o.sides[s].open(c, s)
 	}
@@ -151,17 +152,6 @@ func (o *Unbounded) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []by
 	}
 	o.val = enc.AppendVarint(o.val[:0], o.expiry)
 	return o.val, o.expiry != math.MaxInt64, err
-}
-
-func hasNull(key []byte) bool {
-	for len(key) > 0 {
-		v, rest, err := value.ViewKey(key)
-		if err != nil || v.IsNull() {
-			return err == nil
-		}
-		key = rest
-	}
-	return false
 }
 
 // standsAlone reports whether rows of a side can be results without a row of the other.

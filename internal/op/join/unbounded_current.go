@@ -4,7 +4,7 @@ import "github.com/tridentd/tridentd/internal/plan"
 
 // Results implements plan.Enumerating.
 func (o *Unbounded) Results(c *plan.KeyContext, key, _ []byte) error {
-	o.c, o.matchless = c, o.NullsDistinct && hasNull(key)
+	o.c, o.matchless = c, o.NullsDistinct && plan.HasNull(key)
 	for s := range o.sides {
 		o.sides[s].open(c, s)
 	}

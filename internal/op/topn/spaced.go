@@ -16,14 +16,15 @@ type spaced struct {
 	gap          int64
 	rows, passed opstate.Map
 	changed      opstate.Marks
+	ofNullKey    everyRow
 	val, out     []byte
 }
 
-func newSpaced(gap int64) *spaced {
+func newSpaced(gap int64, ofNullKey everyRow) *spaced {
 	order := opstate.ByValues{}
 	return &spaced{
 		gap: gap, rows: opstate.Map{Order: order, Counted: true}, passed: opstate.Map{Order: order},
-		changed: opstate.Marks{Map: opstate.Map{Order: order}},
+		changed: opstate.Marks{Map: opstate.Map{Order: order}}, ofNullKey: ofNullKey,
 	}
 }
 
@@ -39,7 +40,10 @@ func (o *spaced) open(c *plan.KeyContext, val []byte) error {
 }
 
 // Key implements plan.Operator.
-func (o *spaced) Key(c *plan.KeyContext, _, old []byte, _ [][]byte) (_ []byte, keep bool, err error) {
+func (o *spaced) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byte, keep bool, err error) {
+	if o.ofNullKey.takes(key) {
+		return o.ofNullKey.apply(c, old)
+	}
 	if err := o.open(c, old); err != nil {
 		return nil, false, opstate.Corrupt(err)
 	}
@@ -116,7 +120,10 @@ func (o *spaced) emit(c *plan.KeyContext, row []byte, deleted bool) error {
 }
 
 // Results implements plan.Enumerating.
-func (o *spaced) Results(c *plan.KeyContext, _, val []byte) error {
+func (o *spaced) Results(c *plan.KeyContext, key, val []byte) error {
+	if o.ofNullKey.takes(key) {
+		return o.ofNullKey.results(c, val)
+	}
 	if err := o.open(c, val); err != nil {
 		return opstate.Corrupt(err)
 	}

@@ -9,6 +9,8 @@
 //
 // With a gap, it is the map of the results, with its length, and the map that counts all rows.
 //
+// If the top-N deduplicates, the value of the key that is all null is always one map that counts its rows.
+//
 // If keys close, the varint time at which the key does precedes its value.
 package topn
 
@@ -56,19 +58,21 @@ type Operator struct {
 	Closes *time.Duration
 
 	rows          opstate.Map
+	ofNullKey     everyRow
 	before, after [][]byte
 	val, out      []byte
 }
 
-// Install makes e the exchange of a top-N with the settings of op.
+// Install makes e the exchange of a top-N with the settings of op. It deduplicates if e.NullKeys has a rule.
 func Install(e *plan.Exchange, rows state.Schema, op Operator) {
-	if op.Gap > 0 {
-		opstate.Install(e, rows, plan.Consolidated, func() plan.Operator { return newSpaced(op.Gap) })
-		return
-	}
 	op.rows = opstate.Map{Order: opstate.ByValues(op.Descending), Counted: true, Keep: op.Offset + op.N, Truncated: op.AppendOnly}
-	opstate.Install(e, rows, plan.Consolidated, func() plan.Operator {
-		var r ranking = new(op)
+	own := opstate.Install(e, rows, plan.Consolidated, func() plan.Operator {
+		o := new(op)
+		o.ofNullKey = newEveryRow(e.NullKeys, op.Descending)
+		if op.Gap > 0 {
+			return newSpaced(op.Gap, o.ofNullKey)
+		}
+		var r ranking = o
 		if op.Ties != Break {
 			r = newTied(op)
 		}
@@ -77,6 +81,10 @@ func Install(e *plan.Exchange, rows state.Schema, op Operator) {
 		}
 		return r
 	})
+	if e.NullKeys.Rule != plan.NullsByOperator { // the schema describes all other settings
+		own.Settings = plan.SettingsOf("dedup of changes", struct{}{})
+		own.RetractsByNullRule = true
+	}
 }
 
 // Ranked is what Operator emits for each result that has changed.
@@ -107,7 +115,10 @@ func (r *Ranked) AppendIdentity(dst []byte) []byte {
 }
 
 // Key implements plan.Operator.
-func (o *Operator) Key(c *plan.KeyContext, _, old []byte, _ [][]byte) (_ []byte, keep bool, err error) {
+func (o *Operator) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byte, keep bool, err error) {
+	if o.ofNullKey.takes(key) {
+		return o.ofNullKey.apply(c, old)
+	}
 	o.rows.Open(c.Index, 0, old)
 	o.before = o.appendRanked(o.before[:0])
 	for change := range c.Changes.All() {
@@ -119,7 +130,10 @@ func (o *Operator) Key(c *plan.KeyContext, _, old []byte, _ [][]byte) (_ []byte,
 }
 
 // Results implements plan.Enumerating.
-func (o *Operator) Results(c *plan.KeyContext, _, val []byte) error {
+func (o *Operator) Results(c *plan.KeyContext, key, val []byte) error {
+	if o.ofNullKey.takes(key) {
+		return o.ofNullKey.results(c, val)
+	}
 	o.rows.Open(c.Index, 0, val)
 	o.before, o.after = o.before[:0], o.appendRanked(o.after[:0])
 	return o.emit(c)

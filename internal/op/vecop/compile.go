@@ -141,6 +141,7 @@ func (c compiler) retracting(x *stages.Operator, states stored.States) func() pl
 // exchangesOf builds the exchanges of an operator, with the tasks of the stage after it.
 func (c compiler) exchangesOf(x *stages.Operator, states stored.States) []*plan.Exchange {
 	e, rows := plan.NewExchange(x.Name, nil), states.Rows
+	e.NullKeys = x.NullKeys
 	switch op := x.Node.(type) {
 	case *rel.Aggregate:
 		e = c.aggregateExchange(x, op)

@@ -50,8 +50,9 @@ func (c compiler) dedupExchanges(x *stages.Operator, d *rel.Dedup, rows state.Sc
 		op.TTL, op.Clock = int64(ttl.After), ttl.Clock
 	}
 	keys := plan.NewExchange(d.Name, nil)
+	keys.NullKeys = d.NullKeys
 	dedup.Install(keys, rows, op).TimeSources = x.TimeSources
-	ordered := dedup.RestoreOrder(keys, func() plan.StageTask { return &reorderStage{to: x} })
+	ordered := dedup.RestoreOrder(keys, func() plan.StageTask { return &reorderStage{to: x, last: d.Last} })
 	ordered.Next = func() plan.StageTask { return dedupStage{c.newShuffleStage(x)} }
 	return []*plan.Exchange{keys, ordered}
 }
@@ -59,6 +60,7 @@ func (c compiler) dedupExchanges(x *stages.Operator, d *rel.Dedup, rows state.Sc
 // reorderStage sends the rows that pass to the second exchange. Its delta is the key with its length, and the row.
 type reorderStage struct {
 	to    *stages.Operator
+	last  bool
 	out   *plan.Deltas
 	shard int
 	delta []byte
@@ -72,6 +74,9 @@ func (s *reorderStage) Begin(tc *plan.TaskContext) error {
 
 // Row implements plan.StageTask.
 func (s *reorderStage) Row(key, b []byte) error {
+	if s.last {
+		key, b = dedup.ReadLast(s.to.NullKeys, key, b)
+	}
 	position, shard := key, s.shard // for an expired key, which has no row; no key begins like a position
 	s.delta = enc.AppendBytes(s.delta[:0], key)
 	if b != nil {

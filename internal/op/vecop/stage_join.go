@@ -28,6 +28,7 @@ type batchJoinStage struct {
 // Row implements plan.StageTask. It emits each pair when its second row arrives, then the rows without a match.
 func (s *batchJoinStage) Row(key, deltas []byte) error {
 	s.sides[0], s.sides[1] = s.sides[0][:0], s.sides[1][:0]
+	matchless := s.join.NullKeys.MatchesNothing(key)
 	for len(deltas) > 0 {
 		side, row, rest, err := nextDelta(deltas)
 		if err != nil {
@@ -35,7 +36,7 @@ func (s *batchJoinStage) Row(key, deltas []byte) error {
 		}
 		deltas = rest
 		s.sides[side] = append(s.sides[side], row)
-		if !s.join.Pairs {
+		if !s.join.Pairs || matchless {
 			continue
 		}
 		for _, other := range s.sides[1-side] {
@@ -47,7 +48,7 @@ func (s *batchJoinStage) Row(key, deltas []byte) error {
 		}
 	}
 	for side, outer := range s.join.Outer {
-		if !outer || len(s.sides[1-side]) > 0 {
+		if !outer || len(s.sides[1-side]) > 0 && !matchless {
 			continue
 		}
 		for _, row := range s.sides[side] {

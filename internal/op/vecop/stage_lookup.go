@@ -125,6 +125,9 @@ func (s *lookupStage) noteUnfitFields(start, n int) {
 // fields returns the wanted fields of the state's row for a key, and their index in cached. That is -1 if there is no
 // such row.
 func (s *lookupStage) fields(key []byte) (_ []value.Value, start int, _ error) {
+	if s.lookup.NullKeys.MatchesNothing(key) {
+		return nil, -1, nil
+	}
 	n := int(s.keys.Number(key))
 	if n == len(s.found) {
 		s.found = append(s.found, -1)

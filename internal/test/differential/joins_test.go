@@ -36,8 +36,37 @@ type joining struct {
 	kind        string
 	key         field
 	traits      // of the results
-	// nullsDistinct and where are settings in YAML.
-	nullsDistinct, where bool
+	nulls       nullRule
+	where       bool // a setting in YAML
+}
+
+// nullRule is the value of the setting nulls, or empty for the default.
+type nullRule string
+
+func (p *pipeline) nullRule() nullRule { return pick[nullRule](p.r, "", "", "equal") }
+
+// setting returns the rule for a step in YAML.
+func (n nullRule) setting() string {
+	if n == "" {
+		return ""
+	}
+	return ", nulls: " + string(n)
+}
+
+// applied gives the rule to the operator in Go that has produced s.
+func applied[S interface{ NullsEqual() S }](n nullRule, s S) S {
+	if n == "equal" {
+		return s.NullsEqual()
+	}
+	return s
+}
+
+// dedupKey returns the key of a deduplication in SQL. id tells the rows apart.
+func (n nullRule) dedupKey(key, id string) string {
+	if n == "equal" {
+		return key
+	}
+	return fmt.Sprintf("%s, iif(%[1]s IS NULL, %s, NULL)", key, id)
 }
 
 // joining chooses a join of in with a relation for which ok is true. It returns false if the results could be too many.
@@ -45,7 +74,7 @@ func (p *pipeline) joining(in relation, ok func(relation) bool, kinds ...string)
 	if !ok(in) {
 		return joining{}, false
 	}
-	j := joining{left: in, right: p.other(ok), key: pick(p.r, byID, byG, byV)}
+	j := joining{left: in, right: p.other(ok), key: pick(p.r, byID, byG, byV), nulls: p.nullRule()}
 	j.kind = pick(p.r, append(kinds, "inner", "left", "right", "full", "anti")...)
 	j.traits = both(in, j.right)
 	j.joins = in.joins + j.right.joins + 1
@@ -57,7 +86,7 @@ func (j joining) pairs() bool { return j.kind != "semi" && j.kind != "anti" }
 // query returns a SELECT of the results. columns precede id, g and v, and may refer to the rows l and r.
 func (j joining) query(columns, left, right, on string) string {
 	on = fmt.Sprintf("l.%s IS r.%[1]s AND %s", j.key.name, on)
-	if j.nullsDistinct {
+	if j.nulls != "equal" {
 		on += " AND l." + j.key.name + " NOT NULL"
 	}
 	if j.where {
@@ -77,9 +106,7 @@ func (j joining) query(columns, left, right, on string) string {
 
 func (j joining) steps(settings string) []string {
 	step := fmt.Sprintf("join: {with: %s, on: {%s: %[2]s}, kind: %s%s", j.right.name, j.key.name, j.kind, settings)
-	if j.nullsDistinct {
-		step += ", nulls: distinct"
-	}
+	step += j.nulls.setting()
 	if j.where {
 		step += `, where: "id <= (r.v ?? 3)"`
 	}
@@ -134,7 +161,7 @@ func (p *pipeline) join(in relation) {
 	var rows engine.Updating[row]
 	kind := j.kind
 	if p.r.IntN(2) == 0 {
-		j.nullsDistinct, j.where, kind = p.r.IntN(2) == 0, p.r.IntN(3) > 0, "matching"
+		j.nulls, j.where, kind = pick(p.r, j.nulls, "distinct"), p.r.IntN(3) > 0, "matching"
 	}
 	switch a, b, name, key := j.left.rows, j.right.rows, p.name(""), j.key.of; kind {
 	case "matching":
@@ -151,6 +178,9 @@ func (p *pipeline) join(in relation) {
 		rows = engine.SemiJoinRows(a, b, name, key, key, ttl...)
 	default:
 		rows = engine.AntiJoinRows(a, b, name, key, key, ttl...)
+	}
+	if kind != "matching" {
+		rows = applied(j.nulls, rows)
 	}
 	out, query := j.updating(), ownColumns+j.query("", left, right, on)
 	if j.appendOnly && j.kind == "inner" {
@@ -172,8 +202,10 @@ func (j joining) matching(name string, ttl []engine.Expiry) engine.Updating[row]
 }
 
 func (j joining) joinMatching(m engine.Matching[*int64, row, row], name string) engine.Updating[row] {
-	m = m.NullsEqual()
-	if j.nullsDistinct {
+	switch j.nulls {
+	case "equal":
+		m = m.NullsEqual()
+	case "distinct":
 		m = m.NullsDistinct()
 	}
 	switch j.kind {
@@ -202,9 +234,8 @@ func (p *pipeline) batchJoin(in relation) {
 	}
 	var s engine.Stream[row]
 	b := j.right.stream()
-	j.nullsDistinct = j.kind != "right" && j.kind != "full" && p.r.IntN(2) == 0
-	if j.nullsDistinct {
-		b = b.Filter(func(r row) bool { return j.key.of(r) != nil })
+	if j.nulls == "" {
+		j.nulls = pick[nullRule](p.r, "", "distinct")
 	}
 	switch a, key := j.left.stream(), j.key.of; j.kind {
 	case "inner":
@@ -219,7 +250,7 @@ func (p *pipeline) batchJoin(in relation) {
 		s = engine.BatchAntiJoin(a, b, key, key)
 	}
 	query := j.query("coalesce(l.batch, r.batch),", j.left.name, j.right.name, "l.batch = r.batch")
-	p.add(j.untimed(), engine.Inserts(s), withBatch+query, in.name, j.steps(", per_batch: true")...)
+	p.add(j.untimed(), engine.Inserts(applied(j.nulls, s)), withBatch+query, in.name, j.steps(", per_batch: true")...)
 }
 
 // intervalJoin emits a pair with its later row, and an unmatched row when the watermark has passed its deadline.
@@ -230,6 +261,9 @@ func (p *pipeline) intervalJoin(in relation) {
 	}
 	var s engine.Stream[row]
 	var settings string
+	if j.nulls == "" {
+		j.nulls = pick[nullRule](p.r, "", "distinct")
+	}
 	lower := p.r.IntN(7) - 4
 	upper, size := lower+p.r.IntN(6), 2+p.r.IntN(5)
 	mode := pick(p.r, "within", "between", "window")
@@ -255,7 +289,7 @@ func (p *pipeline) intervalJoin(in relation) {
 	columns := fmt.Sprintf("coalesce(max(l.batch, r.batch), %s) AS emitted, coalesce(max(l.t, r.t), %s),",
 		j.clock.reaches(deadline+" + 1", "coalesce(l.batch, r.batch)"), deadline)
 	query := j.query(columns, j.clock.onTime(j.left), j.clock.onTime(j.right), on)
-	p.add(j.ofResults(), engine.Inserts(s), withTime+"SELECT * FROM ("+query+") WHERE emitted NOT NULL", in.name,
+	p.add(j.ofResults(), engine.Inserts(applied(j.nulls, s)), withTime+"SELECT * FROM ("+query+") WHERE emitted NOT NULL", in.name,
 		j.steps(settings)...)
 }
 

@@ -124,23 +124,24 @@ func (p *pipeline) dedupInEventTime(in relation) {
 }
 
 func (p *pipeline) dedup(in relation) {
-	key := pick(p.r, byID, byV)
+	key, nulls := pick(p.r, byID, byV), p.nullRule()
+	keySQL := nulls.dedupKey(key.name, "seq")
 	switch {
 	case !in.ordered:
 	case p.r.IntN(3) == 0:
 		p.dedupInEventTime(in)
 	case p.r.IntN(2) == 0:
-		p.add(in.traits, engine.Inserts(engine.Dedup(in.stream(), p.name(""), key.of)),
-			selectAllOf+firstBy(in.name, key.name, "seq"), in.name, "dedup: {by: ["+key.name+"]}", keep)
+		p.add(in.traits, engine.Inserts(applied(nulls, engine.Dedup(in.stream(), p.name(""), key.of))),
+			selectAllOf+firstBy(in.name, keySQL, "seq"), in.name, "dedup: {by: ["+key.name+"]"+nulls.setting()+"}", keep)
 	default:
 		var expiry []engine.Expiry
 		ttl, settings, alive := p.batchTTL()
 		if ttl > 0 {
 			expiry = append(expiry, engine.TTLByBatch(seconds(ttl)))
 		}
-		p.add(in.updating(), engine.DedupLast(in.stream(), p.name(""), key.of, expiry...),
-			ownColumns+"SELECT id, g, v FROM "+firstBy(in.name, key.name, "seq DESC")+" WHERE "+alive,
-			in.name, "dedup: {by: ["+key.name+"], keep: last"+settings+"}", keep)
+		p.add(in.updating(), applied(nulls, engine.DedupLast(in.stream(), p.name(""), key.of, expiry...)),
+			ownColumns+"SELECT id, g, v FROM "+firstBy(in.name, keySQL, "seq DESC")+" WHERE "+alive,
+			in.name, "dedup: {by: ["+key.name+"], keep: last"+settings+nulls.setting()+"}", keep)
 	}
 }
 

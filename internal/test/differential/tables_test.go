@@ -171,7 +171,7 @@ func (p *pipeline) intervalJoinOverTable(in relation) {
 		settings, on = fmt.Sprintf(", window: {tumbling: %ds}", size), fmt.Sprintf("l.t / %d = r.t / %[1]d", size*1000)
 		lower, upper, matches = -size, size, func(l, r int64) bool { return l/size == r/size }
 	}
-	j.where, j.nullsDistinct = p.r.IntN(2) == 0, p.r.IntN(2) == 0
+	j.where, j.nulls = p.r.IntN(2) == 0, pick(p.r, j.nulls, "distinct")
 	key := func(r row) *int64 { return j.key.of(withoutTime(r)) }
 	retention, setting := p.retention()
 	settings += setting
@@ -189,11 +189,13 @@ func (p *pipeline) dedupOverTable(in relation) {
 		return
 	}
 	t, ttl := p.timedTable(in, "_table"), 1+p.r.IntN(6)
+	nulls := p.nullRule()
 	query := fmt.Sprintf(`WITH RECURSIVE r AS %s, passed(id) AS (SELECT id FROM %s UNION
 		SELECT (SELECT id FROM r WHERE g IS l.g AND t >= l.t + %d ORDER BY t, id LIMIT 1) FROM passed JOIN r l USING (id))
-		SELECT id, g, v FROM r WHERE id IN passed`, t.current(), firstBy("r", "g", "t, id"), ttl*1000)
+		SELECT id, g, v FROM r WHERE id IN passed`, t.current(), firstBy("r", nulls.dedupKey("g", "id"), "t, id"), ttl*1000)
 	rows := engine.DedupRows(engine.GroupRows(t.rows(), byG.of), p.name(""), engine.Ascending(timeOf).Then(engine.Ascending(idOf)), seconds(ttl))
-	p.add(in.updating(), engine.MapRows(rows, withoutTime), ownColumns+query, t.name, fmt.Sprintf("dedup: {by: [g], ttl: %ds}", ttl), keep)
+	p.add(in.updating(), engine.MapRows(applied(nulls, rows), withoutTime), ownColumns+query,
+		t.name, fmt.Sprintf("dedup: {by: [g], ttl: %ds%s}", ttl, nulls.setting()), keep)
 }
 
 // released selects the current rows that have been looked up, with the txid of that as found. That is the first whose
@@ -228,8 +230,10 @@ func (p *pipeline) checkTimedTable() {
 	var steps []string
 	switch p.r.IntN(3) {
 	case 0:
-		steps = append(steps, fmt.Sprintf("dedup: {by: [g], keep: last, ttl: %ds, ttl_by: batch}", ttl))
-		query = firstBy(fmt.Sprintf("(SELECT * FROM %s WHERE batch + %d > %s)", t.current(), ttl, lastBatch), "g", "t DESC, id DESC")
+		nulls := p.nullRule()
+		steps = append(steps, fmt.Sprintf("dedup: {by: [g], keep: last, ttl: %ds, ttl_by: batch%s}", ttl, nulls.setting()))
+		query = firstBy(fmt.Sprintf("(SELECT * FROM %s WHERE batch + %d > %s)", t.current(), ttl, lastBatch),
+			nulls.dedupKey("g", "id"), "t DESC, id DESC")
 	case 1:
 		from = p.keyedByG(t, fmt.Sprintf("ttl: %ds", ttl))
 		query = firstBy(fmt.Sprintf("(SELECT * FROM %s WHERE g NOT NULL AND max(t, %s) + %d > %s)",

@@ -434,13 +434,8 @@ func (b *binder) table(t *Relation, alias string) relation {
 	r := relation{node: &algebra.Node{Op: algebra.Table, Name: t.Name, Alias: alias, Duplicates: t.Duplicates}}
 	for _, c := range t.Columns {
 		into := b.ids.New(c.Name, c.Type.Column())
-		x := Converted(c, into.ID)
+		x := Checked(t, c, into.ID)
 		timed := c.Name == t.Time && !t.Changes()
-		checked := timed || slices.Contains(t.Key, c.Name) // the source rejects a record without it
-		if c.NotNull && !checked {
-			x = sqlfunc.Coalesce(x, sqlfunc.Fail(pgerror.NotNullViolation,
-				"column "+c.Name+" of "+t.Name+" is null, and is declared NOT NULL", into.Type))
-		}
 		if slices.Contains(t.Key, c.Name) {
 			r.node.Keys = append(r.node.Keys, into.ID)
 		}
@@ -449,11 +444,26 @@ func (b *binder) table(t *Relation, alias string) relation {
 		}
 		r.node.Into = append(r.node.Into, into)
 		r.node.Exprs = append(r.node.Exprs, x)
-		v := sqlfunc.Column(into.ID, c.Name, c.Type, !c.NotNull && !checked)
+		v := sqlfunc.Column(into.ID, c.Name, c.Type, !c.NotNull && !t.sourceRequires(c))
 		r.columns = append(r.columns, column{Value: b.Locale.Declared(v, c.Collation), name: c.Name})
 	}
 	b.addScaledTexts(t, &r)
 	return r
+}
+
+// sourceRequires reports whether the source rejects a record that has no value in a column.
+func (t *Relation) sourceRequires(c Column) bool {
+	return c.Name == t.Time && !t.Changes() || slices.Contains(t.Key, c.Name)
+}
+
+// Checked is like Converted, but also fails for a null in a column that is NOT NULL.
+func Checked(t *Relation, c Column, decoded algebra.ID) *scalar.Expr {
+	x := Converted(c, decoded)
+	if !c.NotNull || t.sourceRequires(c) {
+		return x
+	}
+	return sqlfunc.Coalesce(x, sqlfunc.Fail(pgerror.NotNullViolation,
+		"column "+c.Name+" of "+t.Name+" is null, and is declared NOT NULL", c.Type.Column()))
 }
 
 // Converted returns the value of a table's column, given the ID under which it is decoded.

@@ -1,6 +1,7 @@
 package steps
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/types"
@@ -18,13 +19,14 @@ func dedupKind() stepKind {
 			Fields: append([]*setting.Field{
 				{
 					Name: "by", Kind: setting.List, Item: &setting.Field{Kind: setting.FieldRef}, Required: true,
-					Doc: "The key fields. Null equals null.",
+					Doc: "The key fields.",
 				},
 				{
 					Name: "keep", Kind: setting.Enum, Enum: []string{"first", "last"}, Default: "first",
 					Doc: "`first` drops later rows. With `last`, each row replaces the previous one, so the stream " +
 						"is updating.",
 				},
+				decl.DedupNullsField(),
 			}, decl.TTLFields("")...),
 		},
 		role: roleShuffle,
@@ -55,7 +57,10 @@ func (s *dedupStep) text() string {
 	return text
 }
 
+func (s *dedupStep) definition() string { return s.text() + decl.NullRuleOf(s.n).Mark() }
+
 func (s *dedupStep) newOperator(_ *typeChecker, x rel.Exchange) rel.Operator {
+	x.NullKeys.Rule = decl.NullRuleOf(s.n)
 	x.State = &rel.State{Name: s.ownState("dedup", nil)}
 	s.operator = &rel.Dedup{Shuffle: rel.Shuffle{Exchange: x}, Last: s.last}
 	return s.operator
@@ -72,6 +77,7 @@ func (s *dedupStep) check(c *typeChecker, p *path) {
 }
 
 func (s *dedupStep) checkResults(c *typeChecker) {
+	s.operator.NullKeys.Occur = !slices.ContainsFunc(s.operator.Key, func(f types.Field) bool { return !f.Type.Nullable })
 	if len(c.Builder.Producers(s.operator)) == 0 {
 		s.forwardStep.checkResults(c)
 		return

@@ -40,11 +40,8 @@ func joinField() *setting.Field {
 				Name: "on", Kind: setting.Map, Keys: setting.FieldRef, Item: &setting.Field{Kind: setting.FieldRef},
 				Required: true, Example: "on: {id: order}", Doc: "The join fields, as `left: right`.",
 			},
-			{
-				Name: "nulls", Kind: setting.Enum, Enum: []string{"equal", "distinct"}, Default: "equal",
-				Doc: "Whether null equals null in `on`. With `distinct`, a row with a null there matches nothing, as " +
-					"in SQL.",
-			},
+			decl.NullsField("With `distinct`, a row with a null in `on` matches nothing, as in SQL. With `equal`, null " +
+				"matches null."),
 			{
 				Name: "where", Kind: setting.Expr, Default: "none", Example: "where: p.amount >= total",
 				Doc: "A further condition for a match, on the fields of both rows. Unlike a later `filter`, it also " +
@@ -102,8 +99,9 @@ type joinStep struct {
 	kind      string
 	on        [][2]fieldRef // the pairs of fields that must be equal
 	unbounded bool
-	nulls     string // the setting; empty if it is absent
 	ttl       decl.TTL
+	// storesDistinct says that the setting nulls is distinct, and is part of the text and of the stored layout.
+	storesDistinct bool
 
 	interval *setting.Node // the setting within, between or window; nil unless this is an interval join
 	between  *[2]time.Duration
@@ -128,7 +126,7 @@ func parseJoin(b *modeler, st *stepDecl, _ *setting.Node) stepOp {
 	s.unbounded = n.Get("unbounded").Str() == "true"
 	s.parseInterval(b)
 	where := n.Get("where")
-	s.nulls = n.Get("nulls").Str()
+	s.storesDistinct = n.Get("nulls").Str() == "distinct"
 	if where != nil {
 		st.exprs = b.AppendExpr(nil, "", where)
 	}
@@ -281,7 +279,7 @@ func (s *joinStep) baseText() string {
 
 // matchText describes what decides a match besides the keys and the times.
 func (s *joinStep) matchText() (text string) {
-	if s.nulls == "distinct" {
+	if s.storesDistinct {
 		text = " nulls distinct"
 	}
 	if n := s.n.Get("retention"); n != nil {
@@ -295,7 +293,7 @@ func (s *joinStep) matchText() (text string) {
 
 func (s *joinStep) definition() string {
 	text, _, _ := strings.Cut(s.baseText(), " late ")
-	return text + s.matchText()
+	return text + s.matchText() + decl.NullRuleOf(s.n).Mark()
 }
 
 func (s *joinStep) describe(*stages.Operator) string {
@@ -314,7 +312,10 @@ func (s *joinStep) newOperator(_ *typeChecker, x rel.Exchange) rel.Operator {
 	j := &rel.Join{
 		Shuffle: rel.Shuffle{Exchange: x, Outer: outerSides[s.kind]},
 		Pairs:   s.pairs(), Semi: s.kind == "semi", Unbounded: s.unbounded, Between: s.between, Window: s.window,
-		NullsDistinct: s.unbounded && s.nulls == "distinct", On: s.onText(),
+		NullsDistinct: s.unbounded && s.storesDistinct, On: s.onText(),
+	}
+	if !s.storesDistinct || !s.keepsRows() {
+		j.NullKeys.Rule = decl.NullRuleOf(s.n)
 	}
 	if n := s.n.Get("within"); n != nil {
 		j.Within = n.Duration
@@ -383,10 +384,10 @@ func (s *joinStep) checkSide(c *typeChecker, p *path, side int) {
 	}
 }
 
-// separateNulls makes nulls distinct in a join that is not unbounded. It returns a further column of the key, which
+// separateNulls implements storesDistinct in an interval join. It returns a further column of the key, which
 // differs between the sides for the rows that have a null. That is the zero Column if none is needed.
 func (s *joinStep) separateNulls(p *path, side int) rel.Column {
-	if s.unbounded || s.nulls != "distinct" {
+	if s.interval == nil || !s.storesDistinct {
 		return rel.Column{}
 	}
 	var tests []string
@@ -405,6 +406,7 @@ func (s *joinStep) separateNulls(p *path, side int) rel.Column {
 func (s *joinStep) checkResults(c *typeChecker) {
 	var e *bind.Env
 	s.warnOfKeys(c)
+	s.operator.NullKeys.Occur = slices.ContainsFunc(s.keyTypes, canBothBeNull)
 	if s.operator.Interval() && c.Builder.Retracted(s.operator) {
 		e = s.retractIntervalJoin(c)
 	} else {
@@ -427,16 +429,17 @@ func (s *joinStep) checkResults(c *typeChecker) {
 	c.continueAfter(s.stepDecl, e)
 }
 
-// warnOfKeys warns of keys that may match where SQL would not, or fail to match where the user expects it.
+// canBothBeNull takes the types of a pair of fields, by side and path.
+func canBothBeNull(sides [2][]types.Type) bool {
+	return slices.ContainsFunc(sides[0], isNullable) && slices.ContainsFunc(sides[1], isNullable)
+}
+
+func isNullable(t types.Type) bool { return t.Nullable }
+
+// warnOfKeys warns of keys that may fail to match where the user expects it.
 func (s *joinStep) warnOfKeys(c *typeChecker) {
-	nullable := func(t types.Type) bool { return t.Nullable }
 	for i, pair := range s.on {
 		left, right := s.keyTypes[i][0], s.keyTypes[i][1]
-		if s.nulls == "" && slices.ContainsFunc(left, nullable) && slices.ContainsFunc(right, nullable) {
-			c.Warn("%s: %s and %s can both be null, and all such rows match each other; "+
-				"set nulls: distinct for the rule of SQL, or nulls: equal if that is intended", s.label, pair[0].name,
-				pair[1].name)
-		}
 		if len(left) > 0 && len(right) > 0 && left[0].Type != right[0].Type {
 			c.Warn("%s: %s is %s and %s is %s, and values of different types, such as 7 and \"7\", never match; "+
 				"declare the same type for both under types", s.label, pair[0].name, pipeline.TypeText(left[0]),

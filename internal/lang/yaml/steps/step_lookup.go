@@ -51,6 +51,8 @@ func lookupField() *setting.Field {
 				Name: "kind", Kind: setting.Enum, Enum: []string{"left", "inner"}, Default: "left",
 				Doc: "`left` keeps unmatched rows, with nulls; `inner` drops them.",
 			},
+			decl.NullsField("With `distinct`, a key with a null matches nothing. With `equal`, it finds an aggregate's " +
+				"group for null."),
 		},
 	}
 }
@@ -97,6 +99,8 @@ func (s *lookupStep) text() string {
 	return plantext.Lookup{Verb: plantext.YAMLLookup, State: s.looksUp.Text, Options: text}.String()
 }
 
+func (s *lookupStep) definition() string { return s.text() + decl.NullRuleOf(s.n).Mark() }
+
 func (s *lookupStep) describe(*stages.Operator) string {
 	if s.asOf != nil {
 		return fmt.Sprintf("stage %s: %s; rows wait in state %s", s.operator.Name, s.text(), s.operator.State.Name)
@@ -108,6 +112,7 @@ func (s *lookupStep) newOperator(_ *typeChecker, x rel.Exchange) rel.Operator {
 	if s.asOf != nil {
 		x.State = &rel.State{Name: s.ownState("lookup", func(st *stepDecl) bool { return st.n.Has("as_of") })}
 	}
+	x.NullKeys.Rule = decl.NullRuleOf(s.n)
 	s.operator = &rel.StateLookup{Shuffle: rel.Shuffle{Exchange: x, Outer: [2]bool{!s.inner}}}
 	return s.operator
 }
@@ -246,6 +251,8 @@ func (s *lookupStep) checkResults(c *typeChecker) {
 	l := s.operator
 	l.In = c.keeping(s.looksUp.Text)
 	in := l.In.Base()
+	_, ofAggregate := l.In.(*rel.Aggregate) // a table has no null keys
+	l.NullKeys.Occur = ofAggregate && slices.ContainsFunc(slices.Concat(s.keyTypes...), isNullable)
 	if l.AsOf() {
 		l.Key = in.Key
 	}
