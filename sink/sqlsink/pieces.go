@@ -20,8 +20,8 @@ const (
 	pieceGrowth = 16
 	// mostRelated is the most rows by which a piece is extended, to keep those of one source record together.
 	mostRelated = 64
-	// deferredRows is the number of rows whose deferred triggers get the time of one statement.
-	deferredRows = 1000
+	// rowsPerTimeout is the number of rows for which a statement that cannot be divided gets the sink's timeout.
+	rowsPerTimeout = 1000
 )
 
 // pieceSize is the number of rows in one statement. The zero value is ready for use.
@@ -30,6 +30,8 @@ type pieceSize struct {
 	// ceiling is set from a timeout until the next commit. Without it, the cheap rows at the start of a batch would raise
 	// the estimate in each attempt, and the expensive ones would time out again.
 	ceiling int
+	// doublings counts the timeouts since the last commit of statements that cannot be divided.
+	doublings int
 }
 
 func (p *pieceSize) rows() int {
@@ -74,46 +76,73 @@ func (p *pieceSize) note(rows int, took, timeout time.Duration, err error) {
 }
 
 // committed notes that the table has taken a whole batch.
-func (p *pieceSize) committed() { p.ceiling = 0 }
+func (p *pieceSize) committed() {
+	p.ceiling = 0
+	p.doublings = 0
+}
 
 // writePiece calls write, which applies a number of rows to the sink's table, and learns from its duration.
-func (s *Sink) writePiece(tx *transaction, rows int, write func() error) error {
-	began := time.Now()
-	err := write()
-	if rows > 0 {
+func (s *Sink) writePiece(ctx context.Context, tx *transaction, rows int, write func() error) (err error) {
+	switch {
+	case rows == 0:
+		return write()
+	case s.shape.selfReferring || rows > s.pieces.rows()+mostRelated:
+		err = s.writeUndivided(ctx, tx, rows, write)
+	default:
+		began := time.Now()
+		err = write()
 		s.pieces.note(rows, time.Since(began), s.cfg.Timeout, err)
 	}
-	if err == nil && s.shape.triggered {
+	if err == nil && (s.shape.triggered || s.shape.linked || s.shape.interdependent) {
 		tx.deferred += rows
 	}
 	return err
 }
 
-// deferredLimit returns the time limit for running the deferred triggers of the rows written so far. One statement runs
-// them all, and cannot be divided.
-func (t *transaction) deferredLimit() time.Duration {
-	steps := time.Duration(max(t.deferred/deferredRows, 1))
+// writeUndivided is writePiece for rows that need each other. A timeout cannot make the statement smaller, so it
+// doubles the time limit of the next attempt.
+func (s *Sink) writeUndivided(ctx context.Context, tx *transaction, rows int, write func() error) error {
+	limit := tx.limitFor(max(rows, rowsPerTimeout) << s.pieces.doublings)
+	began := time.Now()
+	err := tx.within(ctx, limit, write)
+	if err != nil && time.Since(began) >= limit && limit < longestTransaction {
+		s.pieces.doublings++
+	}
+	return err
+}
+
+// limitFor returns the time limit for a statement that cannot be divided, and that works on a number of rows.
+func (t *transaction) limitFor(rows int) time.Duration {
+	steps := time.Duration(max(rows/rowsPerTimeout, 1))
 	if steps > longestTransaction/t.limit {
 		return max(longestTransaction, t.limit)
 	}
 	return steps * t.limit
 }
 
-// runDeferred calls check, which runs the deferred triggers, within deferredLimit.
-func (t *transaction) runDeferred(ctx context.Context, check func(context.Context) error) error {
-	limit := t.deferredLimit()
+// within calls f with a longer time limit for each of its statements.
+func (t *transaction) within(ctx context.Context, limit time.Duration, f func() error) error {
+	usual := t.limit
+	t.limit = limit
+	defer func() { t.limit = usual }()
 	if t.statementLimit == 0 || limit <= t.statementLimit {
-		ctx, cancel := context.WithTimeout(ctx, limit)
-		defer cancel()
-		return check(ctx)
+		return f()
 	}
 	if err := t.setStatementTimeout(ctx, limit); err != nil {
 		return err
 	}
-	checking, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	if err := check(checking); err != nil {
+	if err := f(); err != nil {
 		return err // the rollback that follows restores the timeout
 	}
 	return t.setStatementTimeout(ctx, t.statementLimit)
+}
+
+// runDeferred calls check, which checks the deferred constraints of all rows written so far in one statement.
+func (t *transaction) runDeferred(ctx context.Context, check func(context.Context) error) error {
+	limit := t.limitFor(t.deferred)
+	return t.within(ctx, limit, func() error {
+		ctx, cancel := context.WithTimeout(ctx, limit)
+		defer cancel()
+		return check(ctx)
+	})
 }

@@ -40,10 +40,13 @@ func (postgres) constraints(ctx context.Context, q Queryer, cfg *Config, of *sha
 	coalesce(bool_or(contype = 'f' AND condeferred AND conrelid <> confrelid), false),
 	coalesce(bool_or(contype = 't' AND condeferred), false),
 	coalesce(bool_or(contype = 'f' AND conrelid = confrelid AND confdeltype IN ('c', 'n', 'd')), false),
+	coalesce(bool_or(CASE WHEN contype = 'f' AND NOT condeferred THEN `+tableIdentity("conrelid")+` = `+parent+` END), false),
+	EXISTS (SELECT FROM pg_rewrite WHERE ev_class = to_regclass($1)),
 	$2::boolean AND (SELECT count(*) > 1 FROM pg_index WHERE indrelid = to_regclass($1) AND (indisunique OR indisexclusion)),
 	coalesce(`+own+`, ''), coalesce(to_regclass($1)::oid::text, '')
 FROM pg_constraint WHERE to_regclass($1) IN (conrelid, confrelid)`, sqldb.Quote(cfg.Table), len(cfg.Key) > 0).
-		Scan(&of.interdependent, &of.linked, &of.triggered, &of.selfCascading, &of.competing, &of.identity, &of.relation)
+		Scan(&of.interdependent, &of.linked, &of.triggered, &of.selfCascading, &of.selfReferring, &of.hasRules,
+			&of.competing, &of.identity, &of.relation)
 }
 
 // checkDeferred checks the deferred constraints now, and reports whether it had to skip any. It skips those that need

@@ -175,7 +175,11 @@ const mostAside = 1024
 func (f *filler) add(ctx context.Context, r *sink.Record) error {
 	f.rows = append(f.rows, *r)
 	f.bytes += len(r.Key) + len(r.Value)
-	if f.bytes > chunkBytes {
+	most := chunkBytes
+	if f.shape.selfReferring {
+		most = undividedRefillBytes
+	}
+	if f.bytes > most {
 		return f.flush(ctx)
 	}
 	return nil

@@ -251,6 +251,13 @@ func (s *search) applyDistinct(ctx context.Context, rows []*row) error {
 	if !s.shape.interdependent && !s.shape.competing {
 		return s.sift(ctx, rows, true, func(r *row) error { return s.refuseFailed(ctx, r) })
 	}
+	if s.shape.selfReferring {
+		left, err := s.applyTogether(ctx, rows)
+		if err != nil || len(left) == 0 {
+			return err
+		}
+		rows = left
+	}
 	for {
 		var failed []*row
 		err := s.sift(ctx, rows, true, func(r *row) error {
@@ -286,7 +293,7 @@ func (s *search) sift(ctx context.Context, rows []*row, write bool, failed func(
 	suspect := 0 // a failure is known to be among this many of the next rows
 	for len(rows) > 0 && !s.full() {
 		piece := rows[:min(size, len(rows))]
-		if write {
+		if write && !s.shape.selfReferring {
 			piece = s.pieces.first(piece)
 		}
 		n, refusal, err := s.try(ctx, piece, write)
@@ -345,7 +352,12 @@ func (s *search) tryWithNeighbors(ctx context.Context, rows []*row, alone error)
 // try sends the first n rows, as many as fit into a statement. It undoes the statement if the database refuses it.
 func (s *search) try(ctx context.Context, rows []*row, write bool) (n int, refusal, err error) {
 	s.chunk.reset()
-	for ; n < len(rows) && s.chunk.hasRoom(rows[n].object); n++ {
+	undivided := write && s.shape.selfReferring
+	for ; n < len(rows); n++ {
+		hasRoom := s.chunk.hasRoom(rows[n].object) || undivided && len(s.chunk.array) < undividedBytes
+		if !hasRoom {
+			break
+		}
 		s.chunk.add(rows[n].object, rows[n].deletes)
 	}
 	applied := 0

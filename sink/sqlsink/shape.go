@@ -45,6 +45,10 @@ type shape struct {
 	parents []string
 	// selfCascading is set if deleting a row deletes or updates others of the table.
 	selfCascading bool
+	// selfReferring is set if the table has a foreign key to itself that is checked after each statement.
+	selfReferring bool
+	// hasRules is set if the table has rewrite rules, which rule out a statement that both deletes and writes.
+	hasRules bool
 }
 
 // layout is the part of a table's definition that is checked again after each write.

@@ -22,7 +22,7 @@ type transaction struct {
 	lockWait time.Duration
 	// unchecked is set if a deferred constraint can still fail the commit.
 	unchecked bool
-	// deferred counts the rows written to tables with deferred triggers.
+	// deferred counts the rows written to tables that may have deferred constraints.
 	deferred int
 	// reinserts is set while rows are deleted only to be written again.
 	reinserts bool
@@ -73,7 +73,7 @@ func (s *Sink) begin(ctx context.Context) (*transaction, error) {
 func (t *transaction) commit() error {
 	timeout := t.limit
 	if t.unchecked {
-		timeout = t.deferredLimit()
+		timeout = t.limitFor(t.deferred)
 	}
 	limit := time.AfterFunc(timeout, t.stop)
 	defer t.stop()

@@ -104,13 +104,14 @@ func (s *Sink) writeAll(ctx context.Context, tx *transaction, out *sink.Output) 
 	if s.shape.arrays != (Statements{}) {
 		p = newArrays(s)
 	}
-	packed := 0
+	var packed, size int
 	var lastOffset int64
 	flush := func() error {
 		statements, args, deletes := p.take()
 		rows := packed
 		packed = 0
-		return s.writePiece(tx, rows, func() error { return s.applyChunk(ctx, tx, statements, deletes, args...) })
+		size = 0
+		return s.writePiece(ctx, tx, rows, func() error { return s.applyChunk(ctx, tx, statements, deletes, args...) })
 	}
 	empty, compare := true, s.comparesAllSpellings()
 	for _, r := range s.inOrder(tx, out) {
@@ -118,7 +119,11 @@ func (s *Sink) writeAll(ctx context.Context, tx *transaction, out *sink.Output) 
 		if err != nil || compare || !s.isRegular() { // only the search compares spellings
 			return errSearch
 		}
-		if s.pieces.isFull(packed, r.Offset == lastOffset) || !p.hasRoom(object) {
+		full := s.pieces.isFull(packed, r.Offset == lastOffset) || !p.hasRoom(object)
+		if s.shape.selfReferring {
+			full = size >= undividedRoom(out)
+		}
+		if full {
 			if err := flush(); err != nil {
 				return err
 			}
@@ -127,6 +132,7 @@ func (s *Sink) writeAll(ctx context.Context, tx *transaction, out *sink.Output) 
 			return err
 		}
 		packed++
+		size += len(object)
 		lastOffset = r.Offset
 		empty = false
 	}
@@ -214,11 +220,15 @@ func (c *chunk) text() string { return "[" + string(c.array) + "]" }
 
 // send has the database parse all records of a chunk and apply the first n.
 func (s *Sink) send(ctx context.Context, tx *transaction, c *chunk, n int) error {
-	return s.writePiece(tx, n, func() error { return s.applyChunk(ctx, tx, s.shape.statements, c.deletes, c.text(), n) })
+	write := func() error { return s.applyChunk(ctx, tx, s.shape.statements, c.deletes, c.text(), n) }
+	return s.writePiece(ctx, tx, n, write)
 }
 
 // applyChunk is transaction.apply for the sink's own table.
 func (s *Sink) applyChunk(ctx context.Context, tx *transaction, statements Statements, deletes bool, args ...any) error {
+	if deletes && s.shape.selfReferring && !s.shape.hasRules && !s.shape.layout.secured {
+		return tx.exec(ctx, removeAndWrite(statements), args...)
+	}
 	if !deletes || !s.shape.layout.secured {
 		return tx.apply(ctx, statements, deletes, args...)
 	}
