@@ -100,6 +100,8 @@ const (
 	sendBytes = 4 << 20
 	// sendCommands limits their number too, because they share one timeout and small rows can be slow as well.
 	sendCommands = 8
+	// elementsPerTimeout is the number of staged fields and values for which a script gets the time of one step.
+	elementsPerTimeout = 100_000
 )
 
 // table is a state's rows in Redis.
@@ -412,9 +414,12 @@ func (t *table) valueOf(txid batch.Txid, v string, before json.RawMessage) strin
 	return v
 }
 
-// evaluate runs a script that changes the state.
+// evaluate runs a script that changes the state. The script applies n staged elements atomically, so its time limit
+// grows with them.
 func (t *table) evaluate(ctx context.Context, script, stagingKey string, next sink.Progress, n int) error {
-	replies, err := t.do(ctx, redisdb.Command{
+	ctx, cancel := context.WithTimeout(ctx, t.timeout*time.Duration(1+n/elementsPerTimeout))
+	defer cancel()
+	replies, err := t.db.Do(ctx, redisdb.Command{
 		"EVAL", script, "4", t.key, t.progress(), stagingKey, t.counted,
 		strconv.FormatUint(uint64(t.epoch), 10), t.claim, strconv.FormatUint(uint64(next.Txid), 10), strconv.FormatUint(next.Chain, 16), strconv.Itoa(n),
 		strconv.FormatUint(uint64(t.held.Txid), 10), strconv.FormatUint(t.held.Chain, 16),
