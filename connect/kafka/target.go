@@ -165,8 +165,8 @@ func (t Target[T]) Partitioner(f func(key []byte, n int) int) Target[T] {
 // Compression sets the compression codec: none (the default), gzip, snappy, lz4 or zstd.
 func (t Target[T]) Compression(name string) Target[T] { t.cfg.Compression = name; return t }
 
-// TransactionTimeout sets transaction.timeout.ms. Brokers abort a transaction that stays open longer, so each batch
-// must be produced within this time. The default is one minute.
+// TransactionTimeout sets transaction.timeout.ms. Brokers abort a transaction that stays open longer. Its batch is
+// then retried with twice the time, up to their transaction.max.timeout.ms. The default is one minute.
 func (t Target[T]) TransactionTimeout(d time.Duration) Target[T] {
 	t.cfg.TransactionTimeout = d
 	return t

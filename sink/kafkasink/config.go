@@ -40,7 +40,7 @@ type Config struct {
 	// murmur2.
 	Partitioner func(key []byte, n int) int
 	// TransactionTimeout is Kafka's transaction.timeout.ms, after which brokers abort an open transaction. It must not
-	// exceed their transaction.max.timeout.ms, and must be long enough to send a batch.
+	// exceed their transaction.max.timeout.ms, and is doubled up to that limit for a batch that needs more time.
 	TransactionTimeout time.Duration
 	// ExactTimestamps sends every timestamp as it is. By default, the batch timestamp replaces one that is before 1970,
 	// too far in the future for the topic, or older than three quarters of the topic's retention.

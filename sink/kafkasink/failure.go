@@ -162,8 +162,8 @@ func (s *Sink) diagnoseBroker(ke *kerr.Error, topic string) diagnosis {
 	case kerr.ProducerFenced, kerr.InvalidProducerEpoch, kerr.FencedMemberEpoch:
 		return transient(batch.CodeUnavailable,
 			"the brokers have aborted the transaction, or another process uses the transactional id "+id,
-			fmt.Sprintf("if it recurs, make sure that one process runs the pipeline, and that a batch is sent within the "+
-				"transaction_timeout of %s (raise it, or lower batch.max_records)", s.cfg.TransactionTimeout))
+			"if it recurs, make sure that one process runs the pipeline; a batch that has exceeded the transaction_timeout "+
+				"gets twice the time in each retry, up to the brokers' "+maxTransaction)
 	case kerr.InvalidProducerIDMapping, kerr.UnknownProducerID, kerr.InvalidTxnState, kerr.OutOfOrderSequenceNumber,
 		kerr.DuplicateSequenceNumber, kerr.TransactionAbortable, kerr.OperationNotAttempted, kerr.RebootstrapRequired:
 		return transient(batch.CodeUnavailable, "the brokers no longer know the transaction", "")

@@ -447,3 +447,38 @@ func TestProgressIsRefreshed(t *testing.T) {
 		t.Errorf("after the group was lost: %+v", got)
 	}
 }
+
+func TestABatchThatOutlastsItsTransactionGetsMoreTime(t *testing.T) {
+	p := newTopic(t, testenv.Kafka(t), 1)
+	p.cfg.TransactionTimeout = time.Millisecond
+	s, err := p.Open()
+	must(t, err)
+	attempt := func() error {
+		held, err := s.Claim(t.Context(), 1)
+		if err != nil || held.Txid == 1 {
+			return err
+		}
+		if err := s.Prepare(t.Context(), output(1, 1, value("a"))); err != nil {
+			return err
+		}
+		return s.Commit(t.Context())
+	}
+	for attempts := 1; ; attempts++ {
+		err := attempt()
+		if err == nil {
+			break
+		}
+		if batch.KindOf(err) != batch.Transient || attempts == 20 {
+			t.Fatalf("attempt %d: %v", attempts, err)
+		}
+	}
+	p.holds("a")
+
+	timeouts := &s.(*Sink).timeouts
+	timeouts.next = 16 * time.Minute
+	_, err = s.Claim(t.Context(), 1)
+	must(t, err)
+	if timeouts.current != 15*time.Minute {
+		t.Errorf("the timeout is %s, and the broker allows 15 minutes", timeouts.current)
+	}
+}

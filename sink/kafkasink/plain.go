@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -74,7 +75,9 @@ func (p *plain) Streamer() sink.Streamer { return p }
 // Send implements sink.Sender.
 func (p *plain) Send(ctx context.Context, out *sink.Output) error {
 	s := p.s
-	ctx, cancel := context.WithTimeout(ctx, s.cfg.TransactionTimeout)
+	s.timeouts.current = s.timeouts.next
+	began := time.Now()
+	ctx, cancel := context.WithTimeout(ctx, s.timeouts.current)
 	defer cancel()
 	if err := p.connect(ctx); err != nil {
 		return err
@@ -84,6 +87,7 @@ func (p *plain) Send(ctx context.Context, out *sink.Output) error {
 	}
 	sent := produced{}
 	if err := s.produce(ctx, out, sent); err != nil {
+		s.timeouts.failed(time.Since(began))
 		if tooLarge(err) && s.adoptTopicLimit(ctx, out) {
 			err = batch.NewError(batch.Transient, batch.CodeUnavailable, "sending the batch",
 				fmt.Errorf("the batch is sent again in pieces that fit the topic's max.message.bytes: %w", err), "")
@@ -91,6 +95,7 @@ func (p *plain) Send(ctx context.Context, out *sink.Output) error {
 		s.drop()
 		return s.failure("sending the batch", err)
 	}
+	s.timeouts.committed(time.Since(began))
 	s.connected.Store(true)
 	s.sent.Store(true)
 	return p.verify(ctx, out.Txid, sent)

@@ -130,8 +130,8 @@ parts:
 	defer mu.Unlock()
 	if errors.Is(failed, context.DeadlineExceeded) || errors.Is(ferr, context.DeadlineExceeded) {
 		return batch.NewError(batch.Transient, batch.CodeTimeout, "sending the batch",
-			fmt.Errorf("%d records weren't sent within the transaction_timeout of %s", out.Count, s.cfg.TransactionTimeout),
-			"check the brokers and their quotas; if they are healthy, raise the sink's transaction_timeout")
+			fmt.Errorf("%d records weren't sent within the transaction_timeout of %s", out.Count, s.timeouts.current),
+			"check the brokers and their quotas; each retry gets twice the time, up to their "+maxTransaction)
 	}
 	return cmp.Or(failed, ferr, out.Err())
 }

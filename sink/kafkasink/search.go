@@ -119,7 +119,7 @@ func (t *trial) send(ctx context.Context, records []suspect) (answer *kerr.Error
 	for _, r := range records {
 		part.Records = append(part.Records, *r.Record)
 	}
-	sending, cancel := context.WithTimeout(ctx, t.cfg.TransactionTimeout)
+	sending, cancel := context.WithTimeout(ctx, t.timeouts.current)
 	defer cancel()
 	out := &sink.Output{Txid: t.out.Txid, Time: t.out.Time, Parts: []sink.Part{part}, Count: int64(len(records))}
 	err = t.produce(sending, out, produced{})

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -38,6 +37,8 @@ type Sink struct {
 	progress   sink.Progress // as the group holds it; valid if there is a client
 	epoch      batch.Epoch   // of the last claim, even if that has failed; 0 before the first, and once it is fenced
 	open       *sink.Progress
+	timeouts   timeouts
+	began      time.Time  // when the latest batch was begun
 	pending    tails      // of the open transaction
 	bare       bool       // the open transaction has no records, so the client does not know of it
 	txid       batch.Txid // selects the partition for records without a key
@@ -71,6 +72,7 @@ func New(cfg Config) (*Sink, error) {
 // newSink returns a sink with validated settings. The caller closes it.
 func newSink(cfg Config) *Sink {
 	s := &Sink{cfg: cfg, log: cfg.Logger, closing: make(chan struct{})}
+	s.timeouts = newTimeouts(cfg.TransactionTimeout)
 	s.identities = map[string]sinkport.TopicIdentity{}
 	s.pastRetention = map[string]bool{}
 	s.unknownPolicy = map[string]bool{}
@@ -127,7 +129,8 @@ func (s *Sink) claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 		}
 		return sink.Progress{}, s.failure(op, err)
 	}
-	if err := s.connect(ctx, kgo.MaxVersions(versions()), kgo.TransactionalID(TransactionalID(s.cfg.Pipeline, s.cfg.Sink)), kgo.TransactionTimeout(s.cfg.TransactionTimeout)); err != nil {
+	id := kgo.TransactionalID(TransactionalID(s.cfg.Pipeline, s.cfg.Sink))
+	if err := s.connect(ctx, kgo.MaxVersions(versions()), id, kgo.TransactionTimeout(s.timeouts.next)); err != nil {
 		return fail("the records' schema", err)
 	}
 	client := s.client
@@ -138,10 +141,15 @@ func (s *Sink) claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 	}
 	if _, _, err := client.ProducerID(ctx); err != nil {
 		if errors.Is(err, kerr.InvalidTransactionTimeout) {
-			err = s.tooLong(ctx, client, err)
+			limit := brokersLimit(ctx, client)
+			if s.timeouts.refused(limit) {
+				return s.claim(ctx, epoch)
+			}
+			err = s.tooLong(limit, err)
 		}
 		return fail("claiming the transactional id", err)
 	}
+	s.timeouts.current = s.timeouts.next
 	p, err := s.fetch(ctx, client, true)
 	if err != nil {
 		return fail("reading the progress", err)
@@ -214,26 +222,6 @@ func (s *Sink) connect(ctx context.Context, opts ...kgo.Opt) error {
 // describeTimeout limits a request for the configuration of a topic or a broker. The sink can work without the answer.
 const describeTimeout = 5 * time.Second
 
-// maxTransaction is the brokers' setting for the longest transaction_timeout.
-const maxTransaction = "transaction.max.timeout.ms"
-
-// tooLong returns the error for a transaction timeout above the brokers' limit. It includes the limit if it can read
-// it.
-func (s *Sink) tooLong(ctx context.Context, client *kgo.Client, err error) error {
-	limit := "the brokers' " + maxTransaction
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), describeTimeout)
-	defer cancel()
-	adm := kadm.NewClient(client)
-	if brokers, berr := adm.ListBrokers(ctx); berr == nil {
-		rs, derr := adm.DescribeBrokerConfigs(ctx, brokers.NodeIDs()...)
-		if ms, ok := number(rs, maxTransaction); derr == nil && ok {
-			limit += fmt.Sprintf(" of %s", time.Duration(ms)*time.Millisecond)
-		}
-	}
-	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "claim", fmt.Errorf("the sink's transaction_timeout of %s is above %s: %w", s.cfg.TransactionTimeout, limit, err),
-		"lower the sink's transaction_timeout, or raise the brokers' limit")
-}
-
 // drop closes the client. Any open transaction is left for the next claim or the brokers to resolve.
 func (s *Sink) drop() {
 	if s.client != nil {
@@ -264,8 +252,10 @@ func (s *Sink) Screen(ctx context.Context, out *sink.Output, limit int) ([]sink.
 	if err := s.watch.lossBefore(out.Txid); err != nil {
 		return nil, err
 	}
+	s.began = time.Now()
 	refused, err := s.screen(ctx, out, max(limit, 1))
 	if err != nil {
+		s.timeouts.failed(time.Since(s.began))
 		// The transaction stays open until the next claim resolves it.
 		s.drop()
 		return nil, s.failure("sending the batch", err)
@@ -277,7 +267,7 @@ func (s *Sink) screen(ctx context.Context, out *sink.Output, limit int) (refusal
 	if refused := s.checkRecords(ctx, out, limit); len(refused) > 0 {
 		return refused, nil
 	}
-	settling, cancel := context.WithTimeout(ctx, s.cfg.TransactionTimeout)
+	settling, cancel := context.WithTimeout(ctx, s.timeouts.current)
 	defer cancel()
 	if err := s.settleLayouts(settling, out); err != nil {
 		return nil, err
@@ -302,7 +292,7 @@ func (s *Sink) screen(ctx context.Context, out *sink.Output, limit int) (refusal
 
 func (s *Sink) prepare(ctx context.Context, out *sink.Output) error {
 	// The brokers abort a transaction after this timeout, so there is no point in waiting longer.
-	ctx, stop := context.WithTimeout(ctx, s.cfg.TransactionTimeout)
+	ctx, stop := context.WithTimeout(ctx, s.timeouts.current)
 	defer stop()
 	s.bare = out.Count == 0 && len(out.Parts) == 0 && out.Stream == nil
 	sent := produced{}
@@ -352,10 +342,12 @@ func (s *Sink) end(ctx context.Context, how kgo.TransactionEndTry) error {
 		end = s.endBare
 	}
 	if err := end(ctx, how); err != nil {
+		s.timeouts.failed(time.Since(s.began))
 		s.drop()
 		return s.failure("ending the transaction", err)
 	}
 	if how == kgo.TryCommit {
+		s.timeouts.committed(time.Since(s.began))
 		s.progress = p
 		s.watch.restore(layout{}, p.Txid)
 		s.watch.committed(s.pending)

@@ -240,7 +240,7 @@ func kafkaTarget(more ...connector.Setting) []connector.Setting {
 		},
 		connector.Setting{
 			Name: "transaction_timeout", Kind: connector.Duration, Min: 1, Default: "60s",
-			Doc: "Kafka's `transaction.timeout.ms`. Each batch must be produced within this time, or brokers abort it.",
+			Doc: "Kafka's `transaction.timeout.ms`. A batch that needs longer is retried with twice the time, up to the brokers' limit.",
 		},
 		connector.Setting{
 			Name: "max_record_bytes", Kind: connector.Size, Min: 1, Default: "1,000,012 bytes",
