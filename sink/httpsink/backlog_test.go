@@ -34,16 +34,13 @@ func TestConformanceOfASlowService(t *testing.T) {
 	if testenv.Full() {
 		rows, perRow = 60_000, time.Millisecond
 	}
-	for maxRows, check := range map[int]sinktest.Option{
-		0:   sinktest.Backlog(rows, perRow),
-		500: sinktest.LargeBatch(rows, perRow),
-	} {
+	for _, maxRows := range []int{0, 500} {
 		t.Run("", func(t *testing.T) {
 			t.Parallel()
 			sinktest.Run(t, func(t *testing.T) sinktest.Target {
 				s := serve(t)
 				return &place{s, Config{Pipeline: "p", Sink: "s", URL: s.URL, Body: Lines, MaxRows: maxRows}}
-			}, sinktest.ValuesOnly(), check)
+			}, sinktest.ValuesOnly(), sinktest.Backlog(rows, perRow), sinktest.LargeBatch(rows, perRow))
 		})
 	}
 }

@@ -41,7 +41,7 @@ type Config struct {
 	Pipeline, Sink string
 	URL            string // http or https
 	Method         string // POST (the default), PUT or PATCH
-	// PerRecord makes a request for each record, whose value is the body, instead of one for the whole batch.
+	// PerRecord makes a request for each record, whose value is the body, instead of one for several.
 	PerRecord bool
 	Body      Body // of a batch's request; empty: Array
 	// Headers are added to each request. HeaderFiles are too, with values read from files.
@@ -56,8 +56,8 @@ type Config struct {
 	Logger  hclog.Logger
 	// RejectOn lists the statuses, besides 413 and 422, with which the service refuses a request for its records.
 	RejectOn []int
-	// MaxRows limits the records of one request, so that a batch can take several. Zero means no limit. If it changes
-	// while a batch is unfinished, the records of that batch are sent again under other idempotency keys.
+	// MaxRows limits the records of one request. With zero, only the service's speed does. If it changes while a batch
+	// is unfinished, records of that batch may be sent again under other idempotency keys.
 	MaxRows int
 }
 

@@ -15,20 +15,28 @@ import (
 // delivery is how far the sending of one output has come. It outlasts a transient failure, so that a retry continues
 // with the request that has failed.
 type delivery struct {
-	key      string  // the idempotency key of the whole output
-	pending  []piece // what is left to send, with the next piece last; unused with Config.PerRecord
-	answered int     // with Config.PerRecord, how many records the service has accepted or refused
+	key      string // the idempotency key of the whole output
+	answered int    // with Config.PerRecord, how many records the service has accepted or refused
 	refused  []sink.Refusal
+
+	// These are unused with Config.PerRecord.
+	pending  []piece // what is left to send of the planned rows, with the next piece last
+	planned  int     // the number of rows that are pending or answered
+	measures bool    // the cuts follow the service's speed, and are recorded
+	recorded []piece // note.Requests
 }
 
 // piece is a half-open range of positions in an output.
-type piece struct{ from, to int }
+type piece struct {
+	From int `json:"from"`
+	To   int `json:"to"`
+}
 
 // cut divides p into pieces of at most size records, and returns the first one last. With size 0, p stays whole.
 func (p piece) cut(size int) (all []piece) {
-	for size > 0 && p.to-p.from > size {
-		all = append(all, piece{p.from, p.from + size})
-		p.from += size
+	for size > 0 && p.To-p.From > size {
+		all = append(all, piece{p.From, p.From + size})
+		p.From += size
 	}
 	all = append(all, p)
 	slices.Reverse(all)
@@ -72,10 +80,9 @@ func (s *sender) sendEach(ctx context.Context, header http.Header, out *sink.Out
 	return out.Err()
 }
 
-// sendPieces sends the output in requests of Config.MaxRows, and halves each request that the service refuses. It
-// learns no limit from earlier batches: a process that resends the batch after a crash must cut the same pieces. It
-// never halves a request that has timed out, because the service may have applied it, and would not recognize the keys
-// of the halves.
+// sendPieces sends the output in requests of several rows, and halves each request that the service refuses. It never
+// halves a request that has timed out, because the service may have applied it, and would not recognize the keys of the
+// halves.
 func (s *sender) sendPieces(ctx context.Context, header http.Header, out *sink.Output) error {
 	rows := make([]row, 0, out.Count)
 	for p, r := range out.All() {
@@ -83,30 +90,42 @@ func (s *sender) sendPieces(ctx context.Context, header http.Header, out *sink.O
 	}
 	d := &s.delivery
 	whole := piece{0, len(rows)}
-	if d.pending == nil {
-		d.pending = whole.cut(s.cfg.MaxRows)
+	if d.planned == 0 {
+		if err := s.resume(len(rows)); err != nil {
+			return err
+		}
 	}
-	for len(d.pending) > 0 {
+	for len(d.pending) > 0 || d.planned < len(rows) {
+		if len(d.pending) == 0 {
+			if err := s.plan(ctx, len(rows)); err != nil {
+				return err
+			}
+		}
 		last := len(d.pending) - 1
 		p := d.pending[last]
 		key := d.key
 		if p != whole {
-			key = fmt.Sprintf("%s.%d-%d", d.key, p.from+1, p.to)
+			key = fmt.Sprintf("%s.%d-%d", d.key, p.From+1, p.To)
 		}
 		header.Set(KeyHeader, key)
-		size := p.to - p.from
-		switch status, err := s.request(ctx, header, s.body(rows[p.from:p.to])); {
+		size := p.To - p.From
+		switch status, err := s.request(ctx, header, s.body(rows[p.From:p.To])); {
 		case err == nil:
+			s.size.accepted(size, s.took)
 			d.pending = d.pending[:last]
 		case size > 1 && s.halves(status):
-			middle := p.from + size/2
-			d.pending = append(d.pending[:last], piece{middle, p.to}, piece{p.from, middle})
+			if status == http.StatusRequestEntityTooLarge {
+				s.size.tooLarge(size)
+			}
+			middle := p.From + size/2
+			d.pending = append(d.pending[:last], piece{middle, p.To}, piece{p.From, middle})
 		case size == 1 && s.skips(status):
-			d.refuse(p.from, err)
+			d.refuse(p.From, err)
 			d.pending = d.pending[:last]
 		case size == 1:
-			return err.At(rows[p.from].partition, rows[p.from].Offset)
+			return err.At(rows[p.From].partition, rows[p.From].Offset)
 		case timedOut(status, err):
+			s.size.timedOut()
 			return adviseFewerRows(err, status, size)
 		default:
 			return err
@@ -132,7 +151,7 @@ func adviseFewerRows(err *batch.Error, status, rows int) *batch.Error {
 	fewer := strconv.Itoa(max(min(rows/10, usualRows), 1))
 	maxRows := phrase.Option("max_rows", fewer).InGo("httpsink.Target.MaxRows(" + fewer + ")")
 	return phrase.Advise(err, phrase.Of("check the service; if it needs more time for these %d rows, %s, or %s on the "+
-		"sink and start again; the latter resends the batch under new idempotency keys, which repeats any of its rows "+
+		"sink and start again; the latter resends them under new idempotency keys, which repeats any "+
 		"that the service has already applied", rows, longer, phrase.Set(maxRows)))
 }
 

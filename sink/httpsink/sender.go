@@ -26,6 +26,9 @@ import (
 const (
 	// longestWait caps the delay that a Retry-After header can request.
 	longestWait = 30 * time.Second
+	// patience limits the waits for one request that Retry-After asks for. The request then counts as failed, so that a
+	// service that never takes it is reported.
+	patience = 2 * time.Minute
 	// shownBytes is how much of a response an error shows.
 	shownBytes = 512
 	// readBytes is how much of a response is read, so that its connection can be reused.
@@ -39,8 +42,13 @@ type sender struct {
 	client       *http.Client
 	skipsRefused bool
 
-	delivery  delivery
-	notBefore time.Time // from the Retry-After header of the last failed request
+	log      sinkport.CutLog // nil unless the engine runs the sink
+	size     requestSize
+	delivery delivery
+
+	took      time.Duration // the duration of the last request
+	notBefore time.Time     // from the Retry-After header of the last failed request
+	waited    time.Duration // the sum of all waits for notBefore
 }
 
 // New returns a sink. It does not connect.
@@ -52,7 +60,7 @@ func New(cfg Config) (*sink.Repeating, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &sender{cfg: cfg, client: client}
+	s := &sender{cfg: cfg, client: client, size: newRequestSize()}
 	s.Port = sinkport.ForSender(s)
 	return sink.AtLeastOnce(s), nil
 }
@@ -61,12 +69,10 @@ func New(cfg Config) (*sink.Repeating, error) {
 func (s *sender) SkipRefused() { s.skipsRefused = true }
 
 // BatchDeadline implements capacity.Declarer.
-func (s *sender) BatchDeadline() capacity.Deadline {
-	if s.cfg.PerRecord || s.cfg.MaxRows > 0 {
-		return capacity.OfEachStep
-	}
-	return capacity.OfRequest
-}
+func (s *sender) BatchDeadline() capacity.Deadline { return capacity.OfEachStep }
+
+// Waited implements sinkport.Cutter.
+func (s *sender) Waited() time.Duration { return s.waited }
 
 // Send implements sink.Sender.
 func (s *sender) Send(ctx context.Context, out *sink.Output) error {
@@ -99,7 +105,7 @@ func (s *sender) Send(ctx context.Context, out *sink.Output) error {
 
 const changeRemedy = "change the output or the service so that the request is accepted"
 
-// Streamer implements sink.Streamer. A batch that is sent as one request must be in memory.
+// Streamer implements sink.Streamer. A batch whose requests have several rows must be in memory.
 func (s *sender) Streamer() sink.Streamer {
 	if s.cfg.PerRecord {
 		return s
@@ -122,6 +128,7 @@ func (s *sender) await(ctx context.Context) error {
 	defer t.Stop()
 	select {
 	case <-t.C:
+		s.waited += wait
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)
@@ -158,8 +165,27 @@ func (s *sender) body(rows []row) []byte {
 	return b.Bytes()
 }
 
-// request sends one request, and fails unless the response has a 2xx status. The status is 0 without a response.
-func (s *sender) request(ctx context.Context, header http.Header, body []byte) (status int, _ *batch.Error) {
+// request sends a request, and repeats it when Retry-After says so. It fails unless the response has a 2xx status. The
+// status is 0 without a response.
+func (s *sender) request(ctx context.Context, header http.Header, body []byte) (status int, err *batch.Error) {
+	first := time.Now()
+	for {
+		began := time.Now()
+		status, err = s.attempt(ctx, header, body)
+		s.took = time.Since(began)
+		isPostponed := err != nil && err.Kind == batch.Transient && time.Until(s.notBefore) > 0
+		if !isPostponed || s.notBefore.Sub(first) > patience {
+			return status, err
+		}
+		s.cfg.Logger.Debug("waiting as the service's Retry-After asks", "until", s.notBefore, "answer", err.Err)
+		if s.await(ctx) != nil {
+			return status, err
+		}
+	}
+}
+
+// attempt sends a request once.
+func (s *sender) attempt(ctx context.Context, header http.Header, body []byte) (status int, _ *batch.Error) {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, s.cfg.Method, s.cfg.URL, bytes.NewReader(body))
@@ -180,6 +206,10 @@ func (s *sender) request(ctx context.Context, header http.Header, body []byte) (
 		text = []byte("(its answer was cut off)")
 	}
 	s.notBefore = retryAfter(resp.Header.Get("Retry-After"), time.Now())
+	if resp.StatusCode == http.StatusRequestEntityTooLarge && !s.notBefore.IsZero() {
+		// The condition is temporary (RFC 9110, 15.5.14), so it says nothing about the rows.
+		resp.StatusCode = http.StatusTooManyRequests
+	}
 	return resp.StatusCode, s.cfg.refused(resp, string(text), s.cfg.secretsOf(header))
 }
 

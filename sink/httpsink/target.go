@@ -29,7 +29,7 @@ type Target[T any] struct {
 	err    error
 }
 
-// StdJSON sends values as encoding/json marshals them: one request for each batch, whose body is an array. PerRecord
+// StdJSON sends values as encoding/json marshals them: the body of a request is an array of values. PerRecord
 // and Lines change that.
 func StdJSON[T any](url string) Target[T] {
 	enc, err := codec.EncodeStdJSON[T]()
@@ -93,9 +93,8 @@ func (t Target[T]) TokenFile(path string) Target[T] { t.cfg.TokenFile = path; re
 // Timeout bounds each request; the default is 30 s.
 func (t Target[T]) Timeout(d time.Duration) Target[T] { t.cfg.Timeout = d; return t }
 
-// MaxRows limits the values of one request, so that a batch can take several. By default a batch is one request, and the
-// engine sizes batches by the speed of the service. Set it if output that no smaller batch can divide, such as the rows
-// of one window, takes the service too long. It has the same caveat as [Config.MaxRows].
+// MaxRows limits the values of one request. By default a request has up to 1,000 at first, and more if the service is
+// quick. Set it if the service cannot take that many in time. It has the same caveat as [Config.MaxRows].
 func (t Target[T]) MaxRows(n int) Target[T] { t.cfg.MaxRows = n; return t }
 
 // RejectOn names the statuses, besides 413 and 422, with which the service refuses a request for its values. Such a

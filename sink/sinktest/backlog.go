@@ -9,6 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/client/capacity"
+	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/sink"
 )
 
@@ -96,7 +97,9 @@ type drain struct {
 	open   func() (sink.Sink, error)
 	output func(txid batch.Txid, from, to int) *sink.Output // for the rows in a half-open range
 
-	committed sink.Progress // as a pipeline's store would record it
+	// These are what a pipeline's store would record.
+	committed sink.Progress
+	cuts      cutLog
 
 	// These belong to the current process.
 	epoch   batch.Epoch
@@ -148,6 +151,9 @@ func (d *drain) restart() {
 	}
 	if r, ok := k.(*sink.Repeating); ok {
 		r.Recall(d.committed)
+	}
+	if cutter, ok := sinkport.As[sinkport.Cutter](k); ok {
+		cutter.UseLog(&d.cuts)
 	}
 	d.epoch++
 	d.sink = k
@@ -203,3 +209,15 @@ func (d *drain) attempt(ctx context.Context, out *sink.Output) error {
 	d.meter.Delivered(out.Count, time.Since(began))
 	return nil
 }
+
+// cutLog is a sinkport.CutLog in memory.
+type cutLog struct{ note []byte }
+
+func (l *cutLog) Load() ([]byte, error) { return l.note, nil }
+
+func (l *cutLog) Save(_ context.Context, note []byte) error {
+	l.note = note
+	return nil
+}
+
+func (*cutLog) IsOfEarlierRelease() bool { return false }

@@ -22,7 +22,7 @@ func init() {
 			},
 			{
 				Name: "per", Kind: connector.Enum, Enum: []string{"batch", "record"}, Default: "batch",
-				Doc: "One request per batch (a JSON array, in output order) or per record.",
+				Doc: "Whether a request has rows of a batch (a JSON array, in output order) or one record.",
 			},
 			{
 				Name: "lines", Kind: connector.Bool, Default: "false",
@@ -30,7 +30,7 @@ func init() {
 			},
 			{
 				Name: "max_rows", Kind: connector.Int, Min: 1,
-				Doc: "With `per: batch`: the most rows in one request. Without it, a batch is one request.",
+				Doc: "With `per: batch`: the most rows in one request. Without it, requests begin at 1,000 rows and follow the service's speed.",
 			},
 			{
 				Name: "method", Kind: connector.Enum, Enum: []string{"POST", "PUT", "PATCH"}, Default: "POST",

@@ -97,6 +97,7 @@ func (c *Targets) prepare(ctx context.Context, tx *transaction, res *compute.Res
 	j := res.Job
 	for i := range tx.deliveries {
 		d := &tx.deliveries[i]
+		c.passCutLog(d.target, j)
 		if err := c.correctTombstones(ctx, d, res); err != nil {
 			return d.blame(err)
 		}
@@ -148,8 +149,10 @@ func (tx *transaction) screen(ctx context.Context, limit int) (sinkport.Screened
 // commit commits a prepared transaction, and passes the outcome to the sizer.
 func (c *Targets) commit(ctx context.Context, tx *transaction) error {
 	began := c.cfg.Now()
+	first := tx.deliveries[0]
+	waited := first.waited()
 	err := tx.commit(ctx)
-	tx.took += c.cfg.Now().Sub(began)
+	tx.took += c.cfg.Now().Sub(began) - (first.waited() - waited)
 	if _, skipped := errors.AsType[*sinkport.SkippedError](err); skipped { // the target has seen all rows
 		c.sizer.note(tx, nil)
 	} else {
@@ -164,6 +167,9 @@ func (tx *transaction) commit(ctx context.Context) error {
 		for _, d := range tx.deliveries {
 			d.inDoubt = true
 			d.interrupted = d.out.Txid
+		}
+		if ofStore, ok := errors.AsType[storeError](err); ok {
+			return ofStore.error
 		}
 		return tx.deliveries[0].blame(err)
 	}

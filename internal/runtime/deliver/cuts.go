@@ -1,0 +1,56 @@
+package deliver
+
+import (
+	"context"
+	"time"
+
+	"github.com/tridentd/tridentd/internal/client/sinkport"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// cutLog is a sinkport.CutLog in the store.
+type cutLog struct {
+	db      *pebblestate.DB
+	name    string
+	earlier bool
+}
+
+// storeError is a failure of the store that has passed through a sink, and must not be blamed on it.
+type storeError struct{ error }
+
+// passCutLog gives a sinkport.Cutter its log for a batch.
+func (c *Targets) passCutLog(t *target, j *compute.Job) {
+	cutter, ok := sinkport.As[sinkport.Cutter](t.Sink)
+	if !ok {
+		return
+	}
+	// The name differs from that of a sinkport.Noter's note, because an edit can change the kind of a sink.
+	name := t.name + "\x00cuts"
+	cutter.UseLog(cutLog{db: c.cfg.DB(), name: name, earlier: j.Txid == c.recovered && j.IsCorrected()})
+}
+
+func (l cutLog) Load() ([]byte, error) {
+	note, err := pebblestate.SinkNote(l.db, l.name)
+	if err != nil {
+		return nil, storeError{err}
+	}
+	return note, nil
+}
+
+func (l cutLog) Save(ctx context.Context, note []byte) error {
+	if err := pebblestate.SetSinkNote(ctx, l.db, l.name, note); err != nil {
+		return storeError{err}
+	}
+	return nil
+}
+
+func (l cutLog) IsOfEarlierRelease() bool { return l.earlier }
+
+// waited returns how long the target has waited so far at the request of its destination.
+func (t *target) waited() time.Duration {
+	if cutter, ok := sinkport.As[sinkport.Cutter](t.Sink); ok {
+		return cutter.Waited()
+	}
+	return 0
+}

@@ -1,0 +1,122 @@
+package httpsink
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/client/capacity"
+	"github.com/tridentd/tridentd/internal/client/sinkport"
+	"github.com/tridentd/tridentd/sink"
+)
+
+// This file chooses the rows of each request. The idempotency key of a request names its rows, so a choice that depends
+// on the service's speed is recorded before the request is sent.
+
+// firstRows is the size of a request until the service has shown its speed. It is also the least size that a
+// measurement can give, so a smaller batch is always one request, and needs no record.
+const firstRows = 1000
+
+// requestSize is the number of rows that the service is expected to manage in one request.
+type requestSize struct {
+	pace    capacity.Pace
+	ceiling int // half the rows of the smallest request that was refused as too large
+}
+
+func newRequestSize() requestSize {
+	// A request that is too large may time out in each attempt, so it grows cautiously.
+	pace := capacity.Pace{Size: firstRows, Least: firstRows, Growth: 2, Slack: 1.25}
+	return requestSize{pace: pace, ceiling: math.MaxInt}
+}
+
+func (r *requestSize) rows() int { return max(min(int(r.pace.Size), r.ceiling), firstRows) }
+
+func (r *requestSize) accepted(rows int, took time.Duration) {
+	r.pace.Delivered(int64(rows), took, capacity.Short)
+}
+
+func (r *requestSize) timedOut() { r.pace.Size = firstRows }
+
+func (r *requestSize) tooLarge(rows int) { r.ceiling = min(r.ceiling, rows/2) }
+
+// note lists the requests of a batch that a new process must repeat. The service has accepted all other rows before the
+// last of them, and has seen none after it.
+type note struct {
+	Key string `json:"key"` // the idempotency key of the whole output
+	// Requests has those with refused rows, which are known only by their answers, and finally the latest one.
+	Requests []piece `json:"requests"`
+}
+
+// UseLog implements sinkport.Cutter.
+func (s *sender) UseLog(log sinkport.CutLog) { s.log = log }
+
+// resume begins the delivery of an output with a number of rows, after the requests that the log shows as finished.
+func (s *sender) resume(rows int) error {
+	d := &s.delivery
+	if s.log == nil || rows <= firstRows {
+		return nil
+	}
+	encoded, err := s.log.Load()
+	if err != nil {
+		return err
+	}
+	var saved note
+	if encoded != nil {
+		if err := json.Unmarshal(encoded, &saved); err != nil {
+			return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "http sink",
+				fmt.Errorf("the stored note of the sink's requests: %w", err), "restore a savepoint")
+		}
+	}
+	if saved.Key == d.key {
+		d.recorded = saved.Requests
+	}
+	for _, p := range slices.Backward(d.recorded) {
+		d.pending = append(d.pending, p.cut(s.cfg.MaxRows)...)
+		d.planned = max(d.planned, p.To)
+	}
+	hasSmallRequests := 0 < s.cfg.MaxRows && s.cfg.MaxRows <= firstRows
+	hasUnrecordedCuts := len(d.recorded) == 0 && s.log.IsOfEarlierRelease()
+	d.measures = !hasSmallRequests && !hasUnrecordedCuts
+	return nil
+}
+
+// plan makes the next rows of an output pending.
+func (s *sender) plan(ctx context.Context, rows int) error {
+	d := &s.delivery
+	next := piece{d.planned, rows}
+	if d.measures {
+		next.To = min(next.From+min(s.size.rows(), cmp.Or(s.cfg.MaxRows, rows)), rows)
+		if err := s.record(ctx, next); err != nil {
+			return err
+		}
+	}
+	d.pending = next.cut(s.cfg.MaxRows)
+	d.planned = next.To
+	return nil
+}
+
+// record saves the note that a request is about to be sent.
+func (s *sender) record(ctx context.Context, next piece) error {
+	d := &s.delivery
+	requests := append(slices.DeleteFunc(slices.Clone(d.recorded), d.isAccepted), next)
+	encoded, err := json.Marshal(note{Key: d.key, Requests: requests})
+	if err != nil {
+		return err
+	}
+	if err := s.log.Save(ctx, encoded); err != nil {
+		return err
+	}
+	d.recorded = requests
+	return nil
+}
+
+// isAccepted reports whether the service has taken all rows of a piece that has been sent.
+func (d *delivery) isAccepted(p piece) bool {
+	i, _ := slices.BinarySearchFunc(d.refused, p.From, func(r sink.Refusal, from int) int { return r.Index - from })
+	return i == len(d.refused) || d.refused[i].Index >= p.To
+}
