@@ -26,8 +26,8 @@ func (l *largestBatch) Committed(e *txstate.Entry)    { l.records = max(l.record
 
 func TestBatchesGrowWhereThatSavesTheSinkWork(t *testing.T) {
 	const (
-		ordinary = 5000 // records
-		total    = 8 * ordinary
+		ordinary = 5000          // records
+		total    = 16 * ordinary // the first batches are small, because the sink is not built in
 	)
 	for _, c := range []struct {
 		name   string

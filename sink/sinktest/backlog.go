@@ -105,7 +105,7 @@ type drain struct {
 	epoch   batch.Epoch
 	sink    sink.Sink
 	claimed bool
-	meter   *capacity.Meter
+	batches *capacity.Batches
 }
 
 func (d *drain) run(destination any) {
@@ -127,7 +127,7 @@ func (d *drain) run(destination any) {
 		txid := d.committed.Txid + 1
 		to := d.rows
 		if !d.inOneBatch {
-			to = min(from+int(d.meter.RowsFor(txid)), d.rows)
+			to = from + int(min(d.batches.Limit(), int64(d.rows-from)))
 		}
 		if middle := d.rows / 2; from <= middle && middle < to {
 			d.crashDuring(ctx, d.output(txid, from, to))
@@ -158,7 +158,7 @@ func (d *drain) restart() {
 	d.epoch++
 	d.sink = k
 	d.claimed = false
-	d.meter = capacity.NewMeter(capacity.DeadlineOf(k))
+	d.batches = capacity.ForSink(k)
 }
 
 // crashDuring interrupts the delivery of a batch while the destination is busy with it, and restarts.
@@ -182,7 +182,7 @@ func (d *drain) deliver(ctx context.Context, out *sink.Output) {
 		if batch.KindOf(err) == batch.Permanent || attempts == backlogAttempts {
 			d.Fatalf("txid %d with %d rows, attempt %d: %v", out.Txid, out.Count, attempts, err)
 		}
-		d.meter.Failed()
+		d.batches.Failed()
 	}
 }
 
@@ -206,7 +206,7 @@ func (d *drain) attempt(ctx context.Context, out *sink.Output) error {
 		return err
 	}
 	d.claimed = true
-	d.meter.Delivered(out.Count, time.Since(began))
+	d.batches.Delivered(out.Count, time.Since(began), false)
 	return nil
 }
 

@@ -1,5 +1,5 @@
-// Package capacity estimates how many rows a batch should have for a sink, from the time that earlier batches have
-// taken. It does no I/O and reads no clock. docs/adr/0069-batches-follow-the-sinks.md gives the reasons for its rules.
+// Package capacity chooses the size of deliveries to a sink, from the time that earlier ones have taken. It does no I/O
+// and reads no clock. docs/adr/0069-batches-follow-the-sinks.md gives the reasons for its rules.
 package capacity
 
 import (

@@ -306,7 +306,7 @@ func (c *Targets) Deliver(ctx context.Context, head compute.Head, res *compute.R
 		return err
 	}
 	for i, tx := range transactions {
-		if err := c.commit(ctx, tx); err != nil {
+		if err := c.commit(ctx, tx, res); err != nil {
 			c.failed = tx.deliveries[0].name
 			c.abort(ctx, transactions[i+1:])
 			if skipped, ok := errors.AsType[*sinkport.SkippedError](err); ok {
@@ -315,6 +315,7 @@ func (c *Targets) Deliver(ctx context.Context, head compute.Head, res *compute.R
 			return err
 		}
 	}
+	c.sizer.noteSpared(res)
 	return c.saveNotes(ctx)
 }
 

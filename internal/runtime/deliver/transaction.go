@@ -119,7 +119,7 @@ func (c *Targets) prepare(ctx context.Context, tx *transaction, res *compute.Res
 	d := tx.deliveries[screened.Member]
 	if err != nil {
 		c.failed = d.name
-		c.sizer.note(tx, err)
+		c.sizer.note(tx, res, err)
 		return d.blame(err)
 	}
 	tx.setClaimed(true)
@@ -147,16 +147,16 @@ func (tx *transaction) screen(ctx context.Context, limit int) (sinkport.Screened
 }
 
 // commit commits a prepared transaction, and passes the outcome to the sizer.
-func (c *Targets) commit(ctx context.Context, tx *transaction) error {
+func (c *Targets) commit(ctx context.Context, tx *transaction, res *compute.Result) error {
 	began := c.cfg.Now()
 	first := tx.deliveries[0]
 	waited := first.waited()
 	err := tx.commit(ctx)
 	tx.took += c.cfg.Now().Sub(began) - (first.waited() - waited)
 	if _, skipped := errors.AsType[*sinkport.SkippedError](err); skipped { // the target has seen all rows
-		c.sizer.note(tx, nil)
+		c.sizer.note(tx, res, nil)
 	} else {
-		c.sizer.note(tx, err)
+		c.sizer.note(tx, res, err)
 	}
 	return err
 }

@@ -244,9 +244,6 @@ func (x *Executor) process(ctx context.Context, f *flight) error {
 	if err := x.checkOutputFits(f, res); err != nil {
 		return err
 	}
-	if err := x.checkCapacity(f, res); err != nil {
-		return err
-	}
 	if previous != nil && previous.trial.OnTrial() && x.committer.targets.Any() { // it may still be withdrawn
 		if err := wait(ctx, previous.committed); err != nil {
 			return err

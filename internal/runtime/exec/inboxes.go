@@ -78,11 +78,6 @@ func (all inboxes) progress(source string) uint64 {
 // loading reports whether all batches wait for the copy of a table.
 func (all inboxes) loading() bool { return slices.ContainsFunc(all, (*inbox.Inbox).Blocked) }
 
-// loadIn reports whether some ranges have the copy of a table, which no smaller batch could hold.
-func (all inboxes) loadIn(ranges []batch.Range) bool {
-	return slices.ContainsFunc(all, func(in *inbox.Inbox) bool { return in.HasLoad(ranges) })
-}
-
 // chooseReceived returns the next ranges of the inboxes. ok is false if no batch may run yet.
 func (p *planner) chooseReceived(limit emitter.Limit) (ranges []batch.Range, ok bool) {
 	for _, in := range p.sources.inboxes {

@@ -102,7 +102,7 @@ func (x *Executor) checkOutputFits(f *flight, res *compute.Result) error {
 
 // retryOverflow returns the transient error for a batch that has overflowed and may fit next time, or else nil.
 func (x *Executor) retryOverflow(f *flight, failure error) error {
-	if errors.Is(failure, calls.ErrTooManyKeys) || errors.Is(failure, errTooMuchOutput) {
+	if errors.Is(failure, calls.ErrTooManyKeys) {
 		return x.runAgain(f.job.Txid, coordinator.ErrInterrupted)
 	}
 	e, ok := errors.AsType[*batch.Error](failure)

@@ -172,7 +172,7 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 	p.mu.Unlock()
 	p.perRange = 0
 	p.forCalls = 0
-	p.forTargets = p.sizer.Limit(b.Txid)
+	p.forTargets = p.sizer.Limit()
 	p.shrunkTo = p.overflows.limit()
 	p.holds.step(lifecycle.Tick{Now: b.Time})
 	running := p.runningBeforeWindows()
@@ -220,7 +220,6 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 		f.knownLate = j.Record.Counts.Late
 	}
 	f.shrunkTo = p.shrunkTo
-	f.forTargets = p.forTargets
 	p.postponeRekey(j)
 	f.took.Plan = p.cfg.Now().Sub(began)
 	j.Space = p.memory.NewSpace()
@@ -450,7 +449,7 @@ func (p *planner) backpressure(pressed, large bool) bool {
 	if wait && !p.waiting && p.cfg.Hooks.OnPutOff != nil {
 		p.cfg.Hooks.OnPutOff()
 	}
-	p.waiting = wait || p.backlog.probe.Load() > 0 && n > 0 || p.waitsForTargets(n)
+	p.waiting = wait || p.backlog.probe.Load() > 0 && n > 0
 	return p.waiting
 }
 

@@ -67,8 +67,7 @@ type flight struct {
 
 	knownLate int64 // the number of late rows in its ledger entry, if it has been computed before
 
-	shrunkTo   int64 // overflows.limit when the batch was planned
-	forTargets int64 // deliver.Sizer.Limit when the batch was planned
+	shrunkTo int64 // overflows.limit when the batch was planned
 }
 
 // finish publishes the batch's result to its successors.

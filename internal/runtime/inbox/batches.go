@@ -76,16 +76,6 @@ func (in *Inbox) Choose(cursorOf func(batch.Partition) int64, limit emitter.Limi
 	return ranges, true
 }
 
-// HasLoad reports whether the ranges of a batch include the load of a table.
-func (in *Inbox) HasLoad(ranges []batch.Range) bool {
-	in.mu.Lock()
-	defer in.mu.Unlock()
-	return slices.ContainsFunc(ranges, func(r batch.Range) bool {
-		l := in.byPart[r.Partition]
-		return l != nil && r.Start <= l.Since
-	})
-}
-
 // uncommitted returns the number of segments up to the last consistent checkpoint, and the lanes that have uncommitted
 // records in those segments. ok is false, and there are no lanes, if those segments lack the load of a table, or while
 // a suspension blocks the batches.

@@ -22,12 +22,14 @@ import (
 
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/connect/blob/s3test"
+	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/client/redisdb"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 	"github.com/tridentd/tridentd/internal/test/e2e"
 	"github.com/tridentd/tridentd/internal/test/testenv"
+	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/filesink"
 )
 
@@ -180,8 +182,11 @@ func drainWithAKill(t *testing.T, start func() *e2e.Process, d slowDestination) 
 	if got := slices.Sorted(slices.Values(d.keys())); !slices.Equal(got, slowKeys()) {
 		t.Errorf("the destination has %d rows with %d keys, want %d", len(got), len(slices.Compact(got)), rows)
 	}
-	if log := p.Log.String(); strings.Contains(log, "code=timeout") || strings.Contains(log, "504 Gateway") {
-		t.Errorf("a batch has timed out\n%s", log)
+	for line := range strings.Lines(p.Log.String()) {
+		isOfKafka := strings.Contains(line, "transaction_timeout") // only a timeout gives a transaction more time
+		if !isOfKafka && strings.Contains(line, "code=timeout") || strings.Contains(line, "504 Gateway") {
+			t.Fatalf("a batch has timed out\n%s", p.Log.String())
+		}
 	}
 }
 
@@ -248,8 +253,7 @@ func timedRecord(key string, minute int) string {
 	return fmt.Sprintf(`{"k":%q,"at":%q}`, key, at.Format(time.RFC3339))
 }
 
-// A batch has at least one record of each partition that it reads, so it must not read them all. Those that it leaves
-// out must still hold the watermark back, and keep their place in a sequence.
+// A backlog of many files is one batch, in which no file is late and each keeps its place in a sequence.
 func TestABacklogOfManyFilesReachesASlowService(t *testing.T) {
 	const files = 500
 	const pipeline = `CREATE TABLE items (k text, at timestamptz) WITH (connector = 'file', paths = 'in*.jsonl',
@@ -277,9 +281,6 @@ CREATE MATERIALIZED VIEW minutes AS SELECT count(*) FROM items, tumble(at, inter
 			if !slices.Equal(taken, keys) {
 				t.Errorf("the service has %v", taken)
 			}
-			if s.first > 200 {
-				t.Errorf("the first request has %d rows", s.first)
-			}
 			for _, entry := range j.Ledger() {
 				if entry.Late > 0 {
 					t.Errorf("%d rows of batch %d were late", entry.Late, entry.Txid)
@@ -295,8 +296,9 @@ func TestABacklogOfWindowsReachesASlowService(t *testing.T) {
 	format = 'json', event_time = 'at', lateness = '0s');
 CREATE TABLE hook WITH (connector = 'http', url = '%s') AS %s;`
 	for name, query := range map[string]string{
-		"windows": "SELECT k, count(*) AS n FROM items, tumble(at, interval '1 minute') GROUP BY window_start, k",
-		"timers":  "SELECT k, count(*) OVER (ORDER BY at) AS n FROM items",
+		"windows":    "SELECT k, count(*) AS n FROM items, tumble(at, interval '1 minute') GROUP BY window_start, k",
+		"one window": "SELECT k, count(*) AS n FROM items, tumble(at, interval '1 day') GROUP BY window_start, k",
+		"timers":     "SELECT k, count(*) OVER (ORDER BY at) AS n FROM items",
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -310,6 +312,51 @@ CREATE TABLE hook WITH (connector = 'http', url = '%s') AS %s;`
 			j.Put("in.jsonl", e2e.Lines(append(records, timedRecord("last", len(records)))...))
 			drainWithAKill(t, untilCaughtUp(j), slowDestination{arrived: s.passed.Load, keys: s.taken})
 		})
+	}
+}
+
+// wholeBatches is a target whose sink is the user's own, and cannot divide a batch.
+type wholeBatches struct{ sizes *[]int64 }
+
+func (wholeBatches) Describe() string            { return "whole batches" }
+func (wholeBatches) AtLeastOnce() bool           { return true }
+func (wholeBatches) Close(context.Context) error { return nil }
+
+func (wholeBatches) Encode(v string, r *sink.Record) error {
+	r.Value = []byte(v)
+	return nil
+}
+
+func (w wholeBatches) Open(string, string, emitter.Env) (sink.Sink, error) {
+	return sink.AtLeastOnce(w), nil
+}
+
+func (w wholeBatches) Send(_ context.Context, out *sink.Output) error {
+	*w.sizes = append(*w.sizes, out.Count)
+	return nil
+}
+
+// A batch has at least one record of each partition that it reads, so it must not read them all.
+func TestBatchesBeginSmallForAUsersSink(t *testing.T) {
+	t.Parallel()
+	const files = 500
+	j := e2e.SQLJob(t, "")
+	for i, key := range slowKeys()[:files] {
+		j.Put(fmt.Sprintf("in%03d.txt", i), e2e.Lines(key))
+	}
+	var sizes []int64
+	p := engine.New("own")
+	keys := engine.From(p, "in", file.Paths(filepath.Join(j.Dir, "in*.txt")), codec.String())
+	engine.To(keys, "out", wholeBatches{&sizes})
+	if err := engine.Run(t.Context(), p, engine.Options{DataDir: filepath.Join(j.Dir, "data"), UntilCaughtUp: true}); err != nil {
+		t.Fatal(err)
+	}
+	var all int64
+	for _, size := range sizes {
+		all += size
+	}
+	if all != files || sizes[0] > 200 {
+		t.Errorf("the batches have %v rows", sizes)
 	}
 }
 

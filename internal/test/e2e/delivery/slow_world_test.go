@@ -122,7 +122,6 @@ type slowService struct {
 	taking sync.Mutex
 	seen   map[string]bool
 	keys   []string
-	first  int // the rows of the first request
 }
 
 func newSlowService(t *testing.T) *slowService {
@@ -148,9 +147,6 @@ func (s *slowService) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if time.Duration(len(rows))*perRow > 3*time.Second || isFirst && len(rows) > 3000 {
 		w.WriteHeader(http.StatusGatewayTimeout)
 		return
-	}
-	if isFirst {
-		s.first = len(rows)
 	}
 	s.pass(len(rows))
 	key := r.Header.Get(httpsink.KeyHeader)
