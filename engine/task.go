@@ -93,6 +93,20 @@ func (rc *rec) rejectLate(step string, mark plan.Watermark, cause string) {
 	rc.rejectWith(plan.Rejected{Kind: plan.RejectLate, Step: step, Cause: cause, Delay: mark.Delay(rc.time)})
 }
 
+// notePartlyLate reports the current value, which has missed the sliding window that begins at start, but counts in a
+// later one.
+func (rc *rec) notePartlyLate(step string, mark plan.Watermark, start int64) {
+	delay := mark.Delay(rc.time)
+	if !rc.tc.ExceedsPartlyLate(delay) {
+		return
+	}
+	row := &plan.Rejected{Kind: plan.RejectLate, Offset: rc.offset, Step: step, Cause: mark.ClosedCause(start, rc.time), Delay: delay}
+	if o := rc.from; o != nil && o.record {
+		row.From = &plan.Origin{Partition: o.part, Offset: o.offset}
+	}
+	rc.tc.PartlyLate = row
+}
+
 // rejectWith completes a rejection with the current value and its origin, and records it.
 func (rc *rec) rejectWith(rej plan.Rejected) {
 	if !rc.tc.Silent {

@@ -184,17 +184,18 @@ func (c *combine[K, T]) addToOpenWindows(rc *rec, v T) {
 		at = rc.tc.Batch.Time.UnixNano()
 	}
 	c.starts = c.layout.Starts(c.starts[:0], at)
-	late := true
+	missed := 0
 	for _, start := range c.starts {
 		if c.mark.Closed(c.layout.End(start)) && rc.canBeLate() {
-			continue
-		}
-		late = false
-		if !c.put(rc, start, v) {
+			missed++
+		} else if !c.put(rc, start, v) {
 			return
 		}
 	}
-	if late {
+	switch {
+	case missed == len(c.starts):
 		c.tooLate(rc, v, c.starts[len(c.starts)-1])
+	case missed > 0 && c.g.windows.late.n == nil:
+		rc.notePartlyLate(c.name, c.mark, c.starts[0])
 	}
 }

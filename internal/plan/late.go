@@ -36,11 +36,16 @@ func lowestWatermark(marks []int64, sources []int) Watermark {
 // Delay returns how far the watermark is past an event time.
 func (w Watermark) Delay(at int64) time.Duration { return time.Unix(0, int64(w)).Sub(time.Unix(0, at)) }
 
+// ExceedsPartlyLate reports whether a row with the given delay must replace tc.PartlyLate.
+func (tc *TaskContext) ExceedsPartlyLate(delay time.Duration) bool {
+	return !tc.Silent && (tc.PartlyLate == nil || delay > tc.PartlyLate.Delay)
+}
+
 // Closed reports whether a tumbling or sliding window that ends at end has closed. A row is late if all its windows
 // have.
 func (w Watermark) Closed(end int64) bool { return end <= int64(w) }
 
-// ClosedCause is the cause of a late row with event time at, whose last window begins at start.
+// ClosedCause is the cause of a late row with event time at, which has missed the window that begins at start.
 func (w Watermark) ClosedCause(start, at int64) string {
 	return fmt.Sprintf("the window that began at %s had closed: event time %s, watermark %s",
 		TimeText(start), TimeText(at), TimeText(int64(w)))

@@ -142,6 +142,9 @@ type TaskContext struct {
 	// Rejected receives the rejected rows, in offset order. See CheckRejected.
 	Rejected []Rejected
 	rejected rejectedLog
+	// PartlyLate is the row with the longest delay among those that count in only some of their sliding windows, because
+	// the others have closed. It is nil if there is none. It is not rejected, and has no key or value.
+	PartlyLate *Rejected
 	// Filtered counts the rows that filters have dropped.
 	Filtered int64
 	// Built counts the bytes that the steps have built beyond their input, if the task keeps buffers of that size. The

@@ -130,6 +130,9 @@ var (
 	// new setting comes too late for that record.
 	CountLate = phrase.Of("the next run then puts this record into _rejected, and only a rebuild counts it: after that run, %s",
 		Migrate(cmdline.RebuildAll))
+	// CountPartlyLate is CountLate for a record that has missed only some of its sliding windows.
+	CountPartlyLate = phrase.Of("the next run then counts this record only in its open windows, and only a rebuild adds it to "+
+		"the others: after that run, %s", Migrate(cmdline.RebuildAll))
 	// BeforeHistory is the remedy for an as-of lookup of a time whose versions the table no longer has.
 	BeforeHistory = phrase.Of("to keep older versions from now on, raise the table's %s", phrase.Option("history").InGo("History"))
 	// Future is the remedy for rows whose event time is too far ahead of the clock.

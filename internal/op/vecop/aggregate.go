@@ -137,9 +137,14 @@ func (s *combineStep) assign(sel []int32) []int32 {
 func (s *combineStep) withoutLate(sel []int32) []int32 {
 	kept := s.kept[:0]
 	for _, i := range sel {
-		if p := s.paneOf(s.times.Int[s.f.records[i]]); len(p.open) == 0 {
+		record := s.f.records[i]
+		p := s.paneOf(s.times.Int[record])
+		if len(p.open) == 0 {
 			s.tooLate(i, p.all[len(p.all)-1])
 			continue
+		}
+		if len(p.open) < len(p.all) && len(s.late.branches) == 0 {
+			s.t.notePartlyLate(record, s.to.WindowLabel, s.c.mark, p.all[0], s.times.Int[record])
 		}
 		kept = append(kept, i)
 	}

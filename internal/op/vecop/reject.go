@@ -41,6 +41,19 @@ func (t *task) rejectLate(record int32, step string, delay time.Duration, cause 
 	t.rejected = append(t.rejected, rejection{record: record, kind: plan.RejectLate, step: step, cause: cause, delay: delay})
 }
 
+// notePartlyLate reports a row with the event time at, which has missed the sliding window that begins at start, but
+// counts in a later one.
+func (t *task) notePartlyLate(record int32, step string, mark plan.Watermark, start, at int64) {
+	delay := mark.Delay(at)
+	if !t.tc.ExceedsPartlyLate(delay) {
+		return
+	}
+	from, _ := t.feeder.origin(record)
+	t.tc.PartlyLate = &plan.Rejected{
+		Kind: plan.RejectLate, Offset: t.records[record].Offset, From: from, Step: step, Cause: mark.ClosedCause(start, at), Delay: delay,
+	}
+}
+
 // rejectUndecodable rejects a record that the decoder failed on.
 func (t *task) rejectUndecodable(record int, err error) {
 	t.rejected = append(t.rejected, rejection{

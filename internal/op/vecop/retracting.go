@@ -150,6 +150,10 @@ func (s *retractingStep) sendToWindows(i int32) {
 			return
 		}
 	}
+	isPartlyLate := s.lateness != aggregate.Applied && !s.updates && s.mark.Closed(s.layout.End(s.starts[0]))
+	if isPartlyLate && len(s.late.branches) == 0 {
+		s.t.notePartlyLate(record, s.out.to.Node.(*rel.Aggregate).WindowLabel, s.mark, s.starts[0], at)
+	}
 	for n, start := range s.starts {
 		l.keys = s.out.appendKey(aggregate.AppendWindow(l.keys, s.window, start), s.keys, int(i))
 		s.out.start(s.updates, record)

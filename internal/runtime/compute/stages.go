@@ -173,7 +173,7 @@ func (f *taskFrame) finish(p batch.Partition) Task {
 	tc := &f.context
 	out := &exchange.TaskOutput{
 		Partition: p, Rows: tc.Rows, EventTime: tc.EventTime, ShowsTime: tc.ShowsTime, Filtered: tc.Filtered,
-		Warnings: tc.Warnings,
+		Warnings: tc.Warnings, PartlyLate: tc.PartlyLate,
 	}
 	if f.outbox != nil {
 		out.Deltas = f.outbox.Finish()

@@ -17,11 +17,12 @@ import (
 // If not, the row is a bad record, and stops its batch under the policy Stop.
 
 // lateRemedy returns the advice for a late row of a source with event time, or nil if the pipeline's settings accept
-// the loss of that row. before has the watermarks that the row was late for.
-func (x *Executor) lateRemedy(f *flight, before *watermark.Times, src *plan.Source, row *plan.Rejected) phrase.Phrase {
+// the loss of that row. before has the watermarks that the row was late for. isPartly says that the row is a task's
+// PartlyLate.
+func (x *Executor) lateRemedy(f *flight, before *watermark.Times, src *plan.Source, row *plan.Rejected, isPartly bool) phrase.Phrase {
 	isLateByIdleness := !src.Time.AcceptsIdleness() && row.Delay <= before.Followed(x.plan, x.program.SourceAt[src.ID])
 	if !src.Time.LatenessUnset {
-		if isLateByIdleness {
+		if isLateByIdleness && !isPartly {
 			return remedy.SetIdle(src.ID)
 		}
 		return nil
@@ -32,6 +33,8 @@ func (x *Executor) lateRemedy(f *flight, before *watermark.Times, src *plan.Sour
 		return phrase.Of("%s; also %s", remedy.SetIdle(src.ID), setLateness)
 	case f.fixed:
 		return setLateness
+	case isPartly:
+		return phrase.Of("%s; %s", setLateness, remedy.CountPartlyLate)
 	}
 	return phrase.Of("%s; %s", setLateness, remedy.CountLate)
 }
@@ -44,20 +47,26 @@ func wholeSeconds(d time.Duration) time.Duration {
 // checkLate fails a batch with a late row that is a bad record. It reports the row with the longest delay, so that the
 // remedy covers the others. Replays and fills may repeat a loss that the ledger already has.
 func (x *Executor) checkLate(f *flight, before *watermark.Times, res *compute.Result) error {
-	if res.Counts.Late <= f.knownLate {
-		return nil
-	}
 	var failure error
 	var longest time.Duration
+	check := func(task int, row *plan.Rejected) {
+		if row.Delay <= longest {
+			return
+		}
+		if err := x.lateError(f, before, res, task, row); err != nil {
+			failure = err
+			longest = row.Delay
+		}
+	}
 	for i := range res.Tasks {
-		for _, row := range res.Tasks[i].AllRejected {
-			if row.Delay <= longest {
-				continue
+		if res.Counts.Late > f.knownLate {
+			for _, row := range res.Tasks[i].AllRejected {
+				check(i, row)
 			}
-			if err := x.lateError(f, before, res, i, row); err != nil {
-				failure = err
-				longest = row.Delay
-			}
+		}
+		// The ledger does not count such rows, so a recorded batch may have had any of them.
+		if row := res.Tasks[i].PartlyLate; row != nil && !f.fixed {
+			check(i, row)
 		}
 	}
 	return failure
@@ -73,7 +82,7 @@ func (x *Executor) lateError(f *flight, before *watermark.Times, res *compute.Re
 		if src.OnBad != plan.Stop {
 			continue
 		}
-		advice := x.lateRemedy(f, before, src, row)
+		advice := x.lateRemedy(f, before, src, row, row == res.Tasks[task].PartlyLate)
 		if advice == nil {
 			continue
 		}

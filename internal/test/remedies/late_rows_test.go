@@ -47,6 +47,22 @@ func TestRemedyForBadRecordThatIsLate(t *testing.T) {
 	p.continuesWith("a,3")
 }
 
+func TestRemedyForBadRecordThatMissesASlidingWindow(t *testing.T) {
+	t.Parallel()
+	p := newProject(t, "p.sql", salesInSQL)
+	p.edit("tumble(at, ", "hop(at, interval '30 minutes', ")
+	stop := p.withLateSales().run().fails(batch.CodeBadRecord).says("line 4").says("lateness to 4s").says("only in its open windows")
+	p.run().fails(batch.CodeBadRecord)
+	p.edit("event_time = 'at'", "event_time = 'at', lateness = '4s'")
+	p.continuesWith("a,1")
+	p.edit(", lateness = '4s'", "")
+	p.command("migrate", "--rebuild", "all").succeeds()
+	p.edit("event_time = 'at'", "event_time = 'at', lateness = '4s'")
+	stop.follow("migrate").succeeds()
+	p.write("in.jsonl", salesAt("09:30:00", "10:00:01", "09:59:59", "09:59:57", "10:00:05"))
+	p.continuesWith("a,3")
+}
+
 func TestALateRecordIsRejectedOnceTheFileSaysSo(t *testing.T) {
 	t.Parallel()
 	for from, to := range map[string]string{
@@ -109,6 +125,25 @@ func TestALateRecordInGoStopsOnlyWithUnsetLateness(t *testing.T) {
 	declare(0)
 	p.run().succeeds()
 	p.hasRejected("2 3")
+}
+
+func TestARecordThatMissesASlidingWindowStopsInGo(t *testing.T) {
+	t.Parallel()
+	type sale struct {
+		K  string
+		At time.Time
+	}
+	p := projectInGo(t)
+	declare := func(lateness time.Duration) {
+		sales := engine.From(p.rewrite(), "sales", file.Paths(p.path("in.jsonl")), codec.JSON[sale]()).
+			EventTime(func(s sale) time.Time { return s.At }, lateness)
+		byKey := engine.GroupByWindow(sales, window.Sliding(time.Hour, 30*time.Minute), func(s sale) string { return s.K }, "k")
+		engine.Aggregate(byKey, "totals", agg.Count[sale]("n"))
+	}
+	declare(engine.UnsetLateness)
+	p.withLateSales().run().fails(batch.CodeBadRecord).says("the lateness of EventTime to 4s")
+	declare(0)
+	p.run().succeeds()
 }
 
 func TestAGuardedJoinRejectsEachLateRowOnce(t *testing.T) {
