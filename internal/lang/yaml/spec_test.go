@@ -111,7 +111,7 @@ streams:
 	if et := (plan.EventTime{Lateness: time.Hour, Idle: 2 * time.Minute, Future: 72 * time.Hour}); *b.Time != et {
 		t.Errorf("event time of b: %+v", *b.Time)
 	}
-	if *a.Time != (plan.EventTime{}) {
+	if *a.Time != (plan.EventTime{LatenessUnset: true}) {
 		t.Errorf("event time of a: %+v, defaults are the executor's", *a.Time)
 	}
 	for i, c := range []struct {

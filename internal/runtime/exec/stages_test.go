@@ -40,7 +40,7 @@ import (
 func (w *world) stages() *engine.Pipeline {
 	p := engine.New("test", engine.OnBadRecord(w.policy), engine.WithBatching(w.batch))
 	events := engine.From(p, "events", w.events, codec.JSON[event]()).
-		EventTime(func(e event) time.Time { return e.At }, 5*time.Second, engine.IdleAfter(time.Hour))
+		EventTime(func(e event) time.Time { return e.At }, 5*time.Second, engine.IdleAfter(time.Hour), engine.FutureBound(time.Hour))
 	lines := engine.From(p, "lines", w.lines, codec.String())
 	byUser := engine.GroupBy(events, func(e event) string { return e.User }, "user")
 	windows := engine.GroupByWindow(events, window.Tumbling(10*time.Second), func(e event) string { return e.User }, "user", engine.Retention(2*time.Second))

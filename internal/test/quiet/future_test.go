@@ -62,7 +62,7 @@ func TestADrainReleasesWhatEndsInTheFuture(t *testing.T) {
 	})
 }
 
-func TestRemedyForFutureRowsThatStallResults(t *testing.T) {
+func TestStatusSaysHowToEndAStallByFutureRows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j := newJob(t, fileTable("a", "timestamptz", "")+toFiles+hourly+";")
 		j.add("a", "x,2000-01-01T07:00:00Z", "x,2000-01-01T08:00:00Z")

@@ -46,7 +46,7 @@ func TestAJoinWaitsForASilentStream(t *testing.T) {
 	})
 }
 
-func TestRemedyForAJoinThatWaits(t *testing.T) {
+func TestStatusSaysHowToReleaseAJoinThatWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j := newJob(t, twoStreams(unpaid)).withSilentB()
 		expectText(t, "status", j.waiting(), "a later record in table b, which is idle but is a side of a join")
@@ -100,7 +100,7 @@ func TestAJoinWaitsOnlyForAWholeSide(t *testing.T) {
 const hoursOfBoth = "SELECT window_start, count(*) AS n FROM (SELECT at FROM a UNION ALL SELECT at FROM b) u, " +
 	"tumble(at, interval '1 hour') GROUP BY 1;"
 
-func TestRemedyForARecordThatIdlenessHasMadeLate(t *testing.T) {
+func TestRemedyForBadRecordThatIdlenessHasMadeLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j := newJob(t, twoStreams(hoursOfBoth)).withSilentB()
 		expect(t, "hours during the pause", j.output(), 1)
