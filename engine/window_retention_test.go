@@ -20,7 +20,7 @@ func TestTheDefaultRetentionDependsOnTheReaders(t *testing.T) {
 	days := func(s engine.Stream[string], opts ...engine.WindowOption) engine.Grouped[string, string] {
 		return engine.GroupByWindow(s, window.Tumbling(24*time.Hour).ByBatchTime(), func(v string) string { return v }, "k", opts...)
 	}
-	words := engine.From(p, "words", brokers.Topics("words"), codec.JSON[string]())
+	words := engine.From(p, "words", brokers.Topics("words"), codec.String())
 	shared := days(words)
 	closed := func(name string) engine.Stream[result] {
 		return engine.Closed[int64](engine.Aggregate(shared, name, agg.Count[string]("n")))

@@ -241,10 +241,10 @@ e: append-only
 f: append-only
 g: updating, keyed by (window); no stream reads it
 table: updating, keyed by (k)
+state g: grows with the number of windows; to limit it, set their retention
 state a: grows with the number of keys and values, because min() keeps every value
 state b.top: grows with the number of input rows
 state d: grows with the number of input rows
-state g: grows with the number of windows; to limit it, set their retention
 f step 1 (sort): takes each update as a new row
 b step 2 (set): now() depends on the batch
 e step 1 (over): which rows are late depends on when the watermark advances

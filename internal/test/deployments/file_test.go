@@ -58,5 +58,6 @@ func TestFileRemembersRemovedStates(t *testing.T) {
 	s.deploy(build(false))
 	s.refuses(build(true), "state extra: back again")
 	s.deploy(build(false, engine.WithMigration(engine.Migration{Name: "m", Drop: []string{"extra"}})))
-	s.deploy(build(true))
+	s.refuses(build(true), "state extra: added")
+	s.deploy(build(true, engine.WithMigration(engine.Migration{Name: "n", Backfill: []string{"extra"}})))
 }

@@ -196,6 +196,7 @@ func TestAMarkLastsUntilACompleteRebuild(t *testing.T) {
 	s.write(text)
 	s.do("migrate", "--rename", "sold=large")
 	s.write(text + "  most: {from: large, steps: [{aggregate: {total: max(total)}}]}\n")
+	s.do("migrate", "--backfill", "most")
 	s.order("09:00", 2)
 	s.run()
 	s.expectMarks("large,accepted most,accepted")

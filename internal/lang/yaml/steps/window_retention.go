@@ -57,6 +57,9 @@ func (c *typeChecker) defineRetention(d *plan.Definition, def *plan.StateDefinit
 	if !ok || a.Windows == nil || a.State == nil {
 		return
 	}
+	if a.Windows.Counts() && c.Builder.Retracted(a) { // such windows never close
+		return
+	}
 	setsRetention := func(w *stepDecl) bool { return w.role == roleWindow && w.n.Has("retention") }
 	switch {
 	case slices.ContainsFunc(st.stream.steps, setsRetention):
