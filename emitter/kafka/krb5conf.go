@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -23,9 +24,15 @@ const maxIncludeDepth = 10
 var (
 	// usedDefaults lists the settings of [libdefaults] that affect the library's client.
 	usedDefaults = []string{
-		"allow_weak_crypto", "canonicalize", "clockskew", "default_realm", "default_tgs_enctypes",
-		"default_tkt_enctypes", "dns_lookup_kdc", "extra_addresses", "forwardable", "kdc_default_options", "noaddresses",
-		"preferred_preauth_types", "proxiable", "renew_lifetime", "ticket_lifetime", "udp_preference_limit",
+		"canonicalize", "clockskew", "default_realm", "dns_lookup_kdc", "extra_addresses", "forwardable",
+		"kdc_default_options", "noaddresses", "preferred_preauth_types", "proxiable", "renew_lifetime",
+		"ticket_lifetime", "udp_preference_limit",
+	}
+	booleanDefaults = []string{"canonicalize", "dns_lookup_kdc", "forwardable", "noaddresses", "proxiable"}
+	// booleanWords has the words that MIT's library accepts, in the spelling of ours.
+	booleanWords = map[string]string{
+		"y": "true", "yes": "true", "true": "true", "t": "true", "1": "true", "on": "true",
+		"n": "false", "no": "false", "false": "false", "nil": "false", "0": "false", "off": "false",
 	}
 	includeDirective = regexp.MustCompile(`^(include|includedir)\s+([^=\s].*?)\s*$`)
 	// includedName matches the files that includedir reads. It leaves out the backups of editors and package managers.
@@ -49,11 +56,38 @@ func loadKRB5Conf(path string) (*config.Config, error) {
 	if err != nil {
 		return nil, configError("sasl.krb5_conf", remedy+", and include only readable files", "%w", err)
 	}
+	// A realm without a kdc is looked up in DNS by default. The first value of a setting wins, so this one comes last.
+	lookup := cmp.Or(libDefault(settings, "dns_fallback"), "true")
+	settings = append(settings, krb5Setting{[]string{"libdefaults", "dns_lookup_kdc"}, lookup})
 	conf, err := config.NewFromString(flattenKRB5Conf(settings))
 	if err != nil {
 		return nil, configError("sasl.krb5_conf", remedy, "%s or a file that it includes: %w", path, err)
 	}
+	if conf.LibDefaults.DefaultTktEnctypeIDs, err = enctypesOf(settings, "default_tkt_enctypes"); err != nil {
+		return nil, err
+	}
+	if conf.LibDefaults.DefaultTGSEnctypeIDs, err = enctypesOf(settings, "default_tgs_enctypes"); err != nil {
+		return nil, err
+	}
 	return conf, nil
+}
+
+// libDefault returns the value of a setting in [libdefaults], or "".
+func libDefault(settings []krb5Setting, name string) string {
+	for _, s := range settings {
+		if len(s.path) == 2 && s.path[0] == "libdefaults" && strings.EqualFold(s.path[1], name) {
+			return s.value
+		}
+	}
+	return ""
+}
+
+// unquoted removes the quotes around a value. Like MIT's library, it ignores what follows them.
+func unquoted(value string) string {
+	if rest, isQuoted := strings.CutPrefix(value, `"`); isQuoted {
+		value, _, _ = strings.Cut(rest, `"`)
+	}
+	return value
 }
 
 // parseKRB5Conf returns a file's settings in order, with those of an included file in place of its directive.
@@ -88,7 +122,7 @@ func parseKRB5Conf(file, text string, depth int) (all []krb5Setting, _ error) {
 		case isSetting && value == "{":
 			path = slices.Concat(path, []string{name})
 		case isSetting:
-			all = append(all, krb5Setting{slices.Concat(path, []string{name}), value})
+			all = append(all, krb5Setting{slices.Concat(path, []string{name}), unquoted(value)})
 		case path[0] == "libdefaults", path[0] == "realms", path[0] == "domain_realm":
 			return nil, fmt.Errorf("%s:%d: expected NAME = VALUE", file, i+1)
 		}
@@ -145,6 +179,9 @@ func flattenKRB5Conf(settings []krb5Setting) string {
 	for _, s := range settings {
 		section := s.path[0]
 		name := strings.ToLower(s.path[len(s.path)-1])
+		if section == "libdefaults" && slices.Contains(booleanDefaults, name) {
+			s.value = cmp.Or(booleanWords[strings.ToLower(s.value)], s.value)
+		}
 		line := name + " = " + s.value + "\n"
 		isFirst := len(s.path) == 2 && !seen[section+" "+name]
 		if isFirst {

@@ -258,12 +258,17 @@ func (s *SASL) krb5() (*client.Client, error) {
 	if err != nil {
 		return nil, configError("sasl.keytab_file", "name a readable keytab", "%s: %w", s.KeytabFile, withoutPath(err))
 	}
+	var enctypes []int32
 	for _, e := range keys.Entries {
 		if e.Principal.Realm == realm && strings.Join(e.Principal.Components, "/") == name {
-			return client.NewWithKeytab(name, realm, keys, conf, settings), nil
+			enctypes = append(enctypes, e.Key.KeyType)
 		}
 	}
-	return nil, configError("sasl.keytab_file", "name the keytab of this principal", "%s has no key of %s", s.KeytabFile, s.Principal)
+	if enctypes == nil {
+		return nil, configError("sasl.keytab_file", "name the keytab of this principal", "%s has no key of %s", s.KeytabFile, s.Principal)
+	}
+	conf.LibDefaults.DefaultTktEnctypeIDs = preferEnctypes(conf.LibDefaults.DefaultTktEnctypeIDs, enctypes)
+	return client.NewWithKeytab(name, realm, keys, conf, settings), nil
 }
 
 // The Op of errors that come from a KDC or an identity provider, and not from the brokers.
