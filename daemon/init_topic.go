@@ -94,7 +94,7 @@ func connectionFromEnv() []starter.Setting {
 		{
 			"sasl", "mechanism", "user", "password", "password_file",
 			"token_file", "token_url", "token_ca_file", "client_id", "client_secret", "client_secret_file", "scope",
-			"extensions", "principal", "keytab_file", "krb5_conf", "service",
+			"audience", "extensions", "principal", "keytab_file", "krb5_conf", "service",
 		},
 	} {
 		var set []starter.Setting

@@ -20,7 +20,8 @@ func (s *SASL) validateOAuth() error {
 		return configError("sasl.token_file", "keep one of token_file and token_url", "given together with token_url")
 	case s.TokenURL != "":
 		return s.validateClientCredentials()
-	case s.ClientID != "" || s.ClientSecret != "" || s.ClientSecretFile != "" || s.Scope != "" || s.TokenCAFile != "":
+	case s.ClientID != "" || s.ClientSecret != "" || s.ClientSecretFile != "" || s.Scope != "" || s.TokenCAFile != "",
+		s.Audience != "":
 		return configError("sasl.token_url", "set the URL of the identity provider's token endpoint",
 			"none is given, and the client credentials flow needs it")
 	case s.TokenFile == "":

@@ -27,7 +27,7 @@ func sharedTokenCache(e tokenEndpoint) *tokenCache {
 	tokenCaches.Lock()
 	defer tokenCaches.Unlock()
 	if tokenCaches.byEndpoint[e] == nil {
-		tokenCaches.byEndpoint[e] = &tokenCache{request: e.request}
+		tokenCaches.byEndpoint[e] = &tokenCache{request: (&tokenClient{tokenEndpoint: e}).request}
 	}
 	return tokenCaches.byEndpoint[e]
 }

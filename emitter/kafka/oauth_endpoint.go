@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/oauth2"
@@ -31,12 +32,32 @@ const (
 type tokenEndpoint struct {
 	url, caFile        string
 	clientID, scope    string
+	audience           string
 	secret, secretFile string
+}
+
+// tokenClient finds out how an endpoint wants the credentials. RFC 6749 has them URL-encoded in the Basic header, but
+// librdkafka and Java's default send them as they are, and some providers understand only that.
+type tokenClient struct {
+	tokenEndpoint
+	sendsRaw atomic.Bool // the form that has worked last
+}
+
+// rawCredentials replaces the Basic header of each request with one that is not URL-encoded.
+type rawCredentials struct {
+	next       http.RoundTripper
+	id, secret string
+}
+
+func (c rawCredentials) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	r.SetBasicAuth(c.id, c.secret)
+	return c.next.RoundTrip(r)
 }
 
 func (s *SASL) tokenEndpoint() tokenEndpoint {
 	return tokenEndpoint{
-		url: s.TokenURL, caFile: s.TokenCAFile, clientID: s.ClientID, scope: s.Scope,
+		url: s.TokenURL, caFile: s.TokenCAFile, clientID: s.ClientID, scope: s.Scope, audience: s.Audience,
 		secret: s.ClientSecret, secretFile: s.ClientSecretFile,
 	}
 }
@@ -73,27 +94,51 @@ func (e tokenEndpoint) httpClient() (*http.Client, error) {
 }
 
 // request returns a new token and its lifetime. It rereads the files. Its error is a *batch.Error without any secret.
-func (e tokenEndpoint) request(ctx context.Context) (token string, lifetime time.Duration, _ error) {
-	clientSecret, err := e.clientSecret()
+func (c *tokenClient) request(ctx context.Context) (token string, lifetime time.Duration, _ error) {
+	clientSecret, err := c.clientSecret()
 	if err != nil {
 		return "", 0, err
 	}
-	client, err := e.httpClient()
+	client, err := c.httpClient()
 	if err != nil {
 		return "", 0, err
 	}
-	grant := clientcredentials.Config{
-		TokenURL: e.url, ClientID: e.clientID, ClientSecret: clientSecret, Scopes: strings.Fields(e.scope),
-		AuthStyle: oauth2.AuthStyleInHeader, // as in Kafka's Java client
+	raw := c.sendsRaw.Load()
+	granted, failure := c.grant(ctx, *client, clientSecret, raw)
+	formsDiffer := url.QueryEscape(c.clientID+clientSecret) != c.clientID+clientSecret
+	if failure != nil && failure.Kind == batch.Permanent && formsDiffer {
+		raw = !raw
+		granted, failure = c.grant(ctx, *client, clientSecret, raw)
 	}
-	granted, err := grant.Token(context.WithValue(ctx, oauth2.HTTPClient, client))
-	if err != nil {
-		return "", 0, e.failure(err, clientSecret)
+	if failure != nil {
+		return "", 0, failure
 	}
+	c.sendsRaw.Store(raw)
 	if granted.Expiry.IsZero() {
 		return granted.AccessToken, assumedLifetime, nil
 	}
 	return granted.AccessToken, time.Until(granted.Expiry), nil
+}
+
+// grant sends one request. With raw, its credentials are not URL-encoded.
+func (e tokenEndpoint) grant(
+	ctx context.Context, client http.Client, clientSecret string, raw bool,
+) (*oauth2.Token, *batch.Error) {
+	if raw {
+		client.Transport = rawCredentials{client.Transport, e.clientID, clientSecret}
+	}
+	config := clientcredentials.Config{
+		TokenURL: e.url, ClientID: e.clientID, ClientSecret: clientSecret, Scopes: strings.Fields(e.scope),
+		AuthStyle: oauth2.AuthStyleInHeader, // as in Kafka's Java client
+	}
+	if e.audience != "" {
+		config.EndpointParams = url.Values{"audience": {e.audience}}
+	}
+	granted, err := config.Token(context.WithValue(ctx, oauth2.HTTPClient, &client))
+	if err != nil {
+		return nil, e.failure(err, clientSecret)
+	}
+	return granted, nil
 }
 
 // failure classifies the error of a request. It does not wrap err, whose text can have the URL or the response's body,
@@ -117,7 +162,10 @@ func (e tokenEndpoint) failure(err error, clientSecret string) *batch.Error {
 // refusal classifies a response that reports an error.
 func (e tokenEndpoint) refusal(r *oauth2.RetrieveError, clientSecret string) *batch.Error {
 	basic := url.QueryEscape(e.clientID) + ":" + url.QueryEscape(clientSecret)
-	secrets := []string{clientSecret, base64.StdEncoding.EncodeToString([]byte(basic))}
+	secrets := []string{
+		clientSecret, base64.StdEncoding.EncodeToString([]byte(basic)),
+		base64.StdEncoding.EncodeToString([]byte(e.clientID + ":" + clientSecret)),
+	}
 	status := r.Response.StatusCode
 	answer := fmt.Sprintf("status %d", status)
 	if r.ErrorCode != "" {
@@ -131,7 +179,8 @@ func (e tokenEndpoint) refusal(r *oauth2.RetrieveError, clientSecret string) *ba
 			"is unavailable (%s)", answer)
 	case r.ErrorCode != "", status == http.StatusUnauthorized, status == http.StatusForbidden:
 		return e.errorf(batch.Permanent, batch.CodeUnauthorized,
-			"check sasl.client_id, the client secret and sasl.scope", "rejects the client %s (%s)", e.clientID, answer)
+			"check sasl.client_id, the client secret, sasl.scope and sasl.audience",
+			"rejects the client %s (%s)", e.clientID, answer)
 	}
 	return e.errorf(batch.Permanent, batch.CodeConfiguration,
 		"set sasl.token_url to the token endpoint itself; redirects are not followed", "issues no token (%s)", answer)

@@ -74,6 +74,29 @@ func TestClientsShareARequestedToken(t *testing.T) {
 	}
 }
 
+func TestAProviderThatDoesNotDecodeTheSecret(t *testing.T) {
+	t.Parallel()
+	var refusals atomic.Int32
+	s := startProvider(t, func(w http.ResponseWriter, r *http.Request) {
+		if _, sent, _ := r.BasicAuth(); sent != clientSecret || r.PostFormValue("audience") != "brokers" {
+			refusals.Add(1)
+			respond(w, http.StatusUnauthorized, `{"error": "invalid_client"}`)
+			return
+		}
+		respond(w, http.StatusOK, `{"access_token": "T0K3N"}`)
+	})
+	s.Audience = "brokers"
+	client := &tokenClient{tokenEndpoint: s.tokenEndpoint()}
+	for range 3 {
+		if token, _, err := client.request(t.Context()); err != nil || token != "T0K3N" {
+			t.Fatalf("%q, %v", token, err)
+		}
+	}
+	if n := refusals.Load(); n != 1 {
+		t.Errorf("the provider has refused %d requests, want only the first", n)
+	}
+}
+
 func TestFailuresOfTheTokenEndpoint(t *testing.T) {
 	t.Parallel()
 	answer := func(status int, body string) http.HandlerFunc {

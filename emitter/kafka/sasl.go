@@ -59,6 +59,7 @@ type SASL struct {
 	ClientSecret     string
 	ClientSecretFile string // instead of ClientSecret
 	Scope            string // optional; separate several by spaces
+	Audience         string // optional; Auth0 requires it
 	// Extensions are sent with each token. Confluent Cloud requires "logicalCluster=lkc-123,identityPoolId=pool-456".
 	Extensions string
 
@@ -97,6 +98,7 @@ func (s *SASL) settings() []saslSetting {
 		{"client_secret", s.ClientSecret != "", bearer},
 		{"client_secret_file", s.ClientSecretFile != "", bearer},
 		{"scope", s.Scope != "", bearer},
+		{"audience", s.Audience != "", bearer},
 		{"extensions", s.Extensions != "", bearer},
 		{"principal", s.Principal != "", krb5},
 		{"keytab_file", s.KeytabFile != "", krb5},
