@@ -263,12 +263,22 @@ func (t Target[T]) Encode(v T, r *sink.Record) error {
 	return nil
 }
 
+// topicSubject is the part of schema.Subject that serves TopicBy.
+type topicSubject interface {
+	RegisterFor(ctx context.Context, topic string) error
+}
+
 // Open returns the sink for one run. It does no network I/O.
 func (t Target[T]) Open(pipeline, name string, env emitter.Env) (sink.Sink, error) {
 	if err := t.checkSettings(); err != nil {
 		return nil, err
 	}
 	t.cfg.Routed = t.topic != nil
+	for _, head := range []codec.Head{t.head, t.keyHead} {
+		if subject, ok := head.(topicSubject); ok {
+			t.cfg.Register = append(t.cfg.Register, subject.RegisterFor)
+		}
+	}
 	t.cfg.Deletes = env.Upsert || t.deleteIf != nil
 	return NewSink(t.cluster.cfg, t.cfg, pipeline, name, env)
 }

@@ -40,6 +40,8 @@ type form[T any] interface {
 	// result can be cached.
 	readerOf(ctx context.Context, r *Registry, tag []byte) (_ reader[T], lasts bool)
 	encode(dst []byte, v T) ([]byte, error)
+	// encodeAfterID is like encode, for a record that has a schema ID.
+	encodeAfterID(dst []byte, v T) ([]byte, error)
 	subject(r *Registry, name string, register bool) (*Subject, error)
 }
 
@@ -97,25 +99,29 @@ func (f Format[T]) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
 // Writer returns the encoder for a topic's values, and the provider of their schema ID prefix, which is nil without a
 // registry. It does no network I/O.
 func (f Format[T]) Writer(topic string) (codec.Encode[T], codec.Head, error) {
+	return f.writer(topic, "-value")
+}
+
+// KeyWriter is like Writer, for a topic's keys. It implements kafka.KeyFormat.
+func (f Format[T]) KeyWriter(topic string) (codec.Encode[T], codec.Head, error) {
+	return f.writer(topic, "-key")
+}
+
+func (f Format[T]) writer(topic, suffix string) (codec.Encode[T], codec.Head, error) {
 	if err := f.Err(); err != nil {
 		return nil, nil, err
 	}
 	if f.registry == nil {
 		return f.form.encode, nil, nil
 	}
-	s, err := f.form.subject(f.registry, cmp.Or(f.subject, topic+"-value"), f.register)
+	s, err := f.form.subject(f.registry, cmp.Or(f.subject, topic+suffix), f.register)
 	if err != nil {
 		return nil, nil, err
 	}
-	return f.form.encode, s, nil
-}
-
-// KeyWriter is like Writer, for a topic's keys. It implements kafka.KeyFormat.
-func (f Format[T]) KeyWriter(topic string) (codec.Encode[T], codec.Head, error) {
-	if f.registry != nil {
-		f.subject = cmp.Or(f.subject, topic+"-key")
+	if f.subject == "" {
+		s.PerTopic(suffix)
 	}
-	return f.Writer(topic)
+	return f.form.encodeAfterID, s, nil
 }
 
 // reader decodes the records of one writer schema, or says why none can be decoded.

@@ -59,6 +59,10 @@ func (a *avroForm[T]) readerOf(ctx context.Context, r *Registry, tag []byte) (_ 
 		id, _ := schemaid.ParseTag(tag)
 		err = fmt.Errorf("schema %s cannot be read as the pipeline's: %w", id, err)
 	}
+	if writer.IsBare() {
+		bare := func(b []byte, into *T) error { return decode(schemacodec.AppendWithLength(nil, b), into) }
+		return reader[T]{bare, err}, true
+	}
 	return reader[T]{decode, err}, true
 }
 
@@ -87,6 +91,14 @@ func (a *avroForm[T]) encode(dst []byte, v T) ([]byte, error) {
 	}
 	a.schema.SortMaps(b[len(dst):])
 	return b, nil
+}
+
+func (a *avroForm[T]) encodeAfterID(dst []byte, v T) ([]byte, error) {
+	b, err := a.encode(dst, v)
+	if err != nil || !a.schema.IsBare() {
+		return b, err
+	}
+	return schemacodec.CutLength(b, len(dst)), nil
 }
 
 func (a *avroForm[T]) subject(r *Registry, name string, register bool) (*Subject, error) {

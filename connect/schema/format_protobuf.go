@@ -76,3 +76,5 @@ func (p protoForm[M]) subject(r *Registry, name string, register bool) (*Subject
 	}
 	return r.ProtoSubject(name, p.text, m.Index(), register), nil
 }
+
+func (p protoForm[M]) encodeAfterID(dst []byte, v M) ([]byte, error) { return p.encode(dst, v) }

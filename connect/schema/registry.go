@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/sr"
@@ -59,7 +60,8 @@ const maxAnswer = 16 << 20
 type Registry struct {
 	forDecoders
 
-	cfg Config
+	cfg      Config
+	accepted atomic.Bool // the registry has accepted the credentials at least once
 
 	mu      sync.Mutex
 	clients []*sr.Client // one for each URL; nil before the first request
@@ -218,6 +220,9 @@ func (r *Registry) failure(op string, err error) *batch.Error {
 		return batch.NewError(batch.Transient, batch.CodeUnavailable, op, err, "check that the registry at "+where+" is running and reachable")
 	}
 	switch {
+	case e.StatusCode == http.StatusUnauthorized && r.accepted.Load() && r.cfg.TokenFile+r.cfg.PasswordFile != "":
+		return batch.NewError(batch.Transient, batch.CodeUnauthorized, op, err,
+			"renew the credentials in "+cmp.Or(r.cfg.TokenFile, r.cfg.PasswordFile)+", which is read for each request")
 	case e.StatusCode == http.StatusUnauthorized:
 		return batch.NewError(batch.Permanent, batch.CodeUnauthorized, op, err,
 			"set a user and password, or a token, that the registry at "+where+" accepts")

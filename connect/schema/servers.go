@@ -17,6 +17,9 @@ func (r *Registry) call(ctx context.Context, request func(*sr.Client) error) err
 	}
 	for range r.clients {
 		err = request(r.clients[r.current])
+		if err == nil || notFound(err) {
+			r.accepted.Store(true)
+		}
 		if err == nil || r.failure("", err).Kind == batch.Permanent {
 			return err
 		}

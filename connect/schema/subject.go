@@ -24,9 +24,11 @@ type Subject struct {
 	schema   sr.Schema
 	index    []int // Protobuf: the message's index in the schema
 	register bool
+	suffix   string // follows a topic's name in its subject; empty if all topics share this subject
 
-	mu   sync.Mutex
-	head []byte // nil: not known yet
+	mu     sync.Mutex
+	head   []byte          // nil: not known yet
+	topics map[string]bool // those for which RegisterFor has succeeded
 }
 
 // AvroSubject returns the subject with the given name for the schema in text. If register is true, a missing schema is
@@ -59,11 +61,42 @@ func (s *Subject) Head(ctx context.Context) ([]byte, error) {
 	return s.head, nil
 }
 
+// PerTopic says that each topic has its own subject, whose name is the topic's followed by suffix, such as "-value". It
+// must be called before s is used, and returns s.
+func (s *Subject) PerTopic(suffix string) *Subject {
+	s.suffix = suffix
+	return s
+}
+
+// RegisterFor registers the schema under the subject of another topic, where Kafka Connect looks for it. Records keep
+// the ID that Head returns. It does nothing unless s registers its schema, and PerTopic has been called.
+func (s *Subject) RegisterFor(ctx context.Context, topic string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.register || s.suffix == "" || s.topics[topic] {
+		return nil
+	}
+	other := &Subject{registry: s.registry, name: topic + s.suffix, schema: s.schema}
+	if _, err := other.id(ctx, true); err != nil {
+		return err
+	}
+	if s.topics == nil {
+		s.topics = map[string]bool{}
+	}
+	s.topics[topic] = true
+	return nil
+}
+
 func (s *Subject) op() string { return "subject " + s.name }
 
 func (s *Subject) id(ctx context.Context, register bool) (id int, _ error) {
 	s.registry.mu.Lock()
 	defer s.registry.mu.Unlock()
+	if register {
+		if err := s.checkScales(ctx); err != nil {
+			return 0, err
+		}
+	}
 	err := s.registry.call(ctx, func(c *sr.Client) (err error) {
 		if register {
 			id, err = c.RegisterSchema(ctx, s.name, s.schema, -1, -1)

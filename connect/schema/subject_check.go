@@ -45,6 +45,9 @@ func (s *Subject) checkRegistration(ctx context.Context) error {
 		return s.refusal(fmt.Errorf("it takes no new schema in the mode %s", mode),
 			"set its mode to READWRITE, or write to another subject")
 	}
+	if err := s.checkScales(ctx); err != nil {
+		return err
+	}
 	// The library's versions for all that the subject's compatibility level covers, and for the latest one. Not every
 	// registry supports the first. A subject without versions is not found by either.
 	const all, latest = -2, -1

@@ -64,6 +64,9 @@ type Config struct {
 	// KeyHead is like Head, for each non-null key, including that of a tombstone. The partitioner gets the key with this
 	// prefix, as in Kafka's own clients.
 	KeyHead func(ctx context.Context) ([]byte, error)
+	// Register has the functions that register the schemas for a topic that a record names. Each batch calls them before
+	// its first record for that topic.
+	Register []func(ctx context.Context, topic string) error
 	// KeyFormat identifies the schema of the keys; empty for text. If it or the result of KeyHead changes, a
 	// transactional sink with Deletes fails until Forget, because its tombstones would miss their rows.
 	KeyFormat string

@@ -79,6 +79,7 @@ func (s *Sink) produce(ctx context.Context, out *sink.Output, sent produced) err
 	var unflushed piece
 	var buffered int // bytes of a stream that the client may still hold
 	topics := batchTopics{byName: map[string]*batchTopic{}}
+	registered := map[string]bool{}
 parts:
 	for part := range out.Pieces() {
 		for records := range slices.Chunk(part.Records, slabRecords) {
@@ -108,6 +109,9 @@ parts:
 				}
 				s.convert(ctx, &slab[i], &records[i], out.Time, &headed)
 				if err := topics.place(ctx, s, &slab[i]); err != nil {
+					return err
+				}
+				if err := s.register(ctx, records[i].Topic, registered); err != nil {
 					return err
 				}
 				s.client.Produce(ctx, &slab[i], done)
@@ -200,6 +204,20 @@ func indexIn(slab []kgo.Record, rec *kgo.Record) (i int) {
 		i++
 	}
 	return i
+}
+
+// register calls Config.Register for a topic that a record names, unless it is in done.
+func (s *Sink) register(ctx context.Context, topic string, done map[string]bool) error {
+	if topic == "" || len(s.cfg.Register) == 0 || done[topic] {
+		return nil
+	}
+	for _, register := range s.cfg.Register {
+		if err := register(ctx, topic); err != nil {
+			return err
+		}
+	}
+	done[topic] = true
+	return nil
 }
 
 // convert fills in the client's record.

@@ -211,8 +211,11 @@ func (r *Registry) byID(w http.ResponseWriter, req *http.Request) {
 func (r *Registry) byVersion(w http.ResponseWriter, req *http.Request) {
 	subject := req.PathValue("subject")
 	ids := r.subjects[subject]
-	version, err := strconv.Atoi(req.PathValue("version"))
-	if err != nil || version < 1 || version > len(ids) || r.deleted[subject] && req.FormValue("deleted") != "true" {
+	version, _ := strconv.Atoi(req.PathValue("version"))
+	if req.PathValue("version") == "latest" {
+		version = len(ids)
+	}
+	if version < 1 || version > len(ids) || r.deleted[subject] && req.FormValue("deleted") != "true" {
 		refuse(w, http.StatusNotFound, 40401, "Subject "+subject+" not found")
 		return
 	}

@@ -80,6 +80,11 @@ func ParseDecoder(setting string, columns []string) Decoder {
 	return d
 }
 
+// IsAvroWithIDs reports whether the records are in Avro, and have the IDs of a schema registry.
+func (d Decoder) IsAvroWithIDs() bool {
+	return strings.HasPrefix(d.Format, "avro ") && strings.Contains(d.Format, registryMark)
+}
+
 // WithoutDates returns d without the option Dates. columns are those of its source.
 func (d Decoder) WithoutDates(columns []string) Decoder {
 	begin, end := findDates(d.Format, columns)

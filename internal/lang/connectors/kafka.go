@@ -174,6 +174,10 @@ func KafkaConnection(shared bool) []connector.Setting {
 				Doc: "`OAUTHBEARER`: the scopes to request, separated by spaces.",
 			},
 			{
+				Name: "audience", Kind: connector.String, Default: "none",
+				Doc: "`OAUTHBEARER`: the audience to request a token for, which Auth0 requires.",
+			},
+			{
 				Name: "extensions", Kind: connector.String, Default: "none",
 				Doc:     "`OAUTHBEARER`: SASL extensions, as `NAME=VALUE` separated by commas.",
 				Example: `extensions: "logicalCluster=lkc-123,identityPoolId=pool-456"`,
@@ -288,6 +292,7 @@ func kafkaCluster(c connector.Config) (cfg kafka.Config, from connector.Value, e
 		TokenURL: sasl.Get("token_url").Text, TokenCAFile: sasl.Get("token_ca_file").Text,
 		ClientID: sasl.Get("client_id").Text, ClientSecret: sasl.Get("client_secret").Text,
 		ClientSecretFile: sasl.Get("client_secret_file").Text, Scope: sasl.Get("scope").Text,
+		Audience:   sasl.Get("audience").Text,
 		Extensions: sasl.Get("extensions").Text,
 		Principal:  sasl.Get("principal").Text, KeytabFile: sasl.Get("keytab_file").Text,
 		KRB5Conf: sasl.Get("krb5_conf").Text, Service: sasl.Get("service").Text,
@@ -414,6 +419,12 @@ func (k *kafkaSink) SetOutput(o Output) {
 	k.keySubject = o.KeySubject
 	if k.keySubject != nil {
 		k.cfg.KeyHead = k.keySubject.Head
+	}
+	k.cfg.Register = nil
+	for _, s := range []*schema.Subject{k.subject, k.keySubject} {
+		if s != nil {
+			k.cfg.Register = append(k.cfg.Register, s.RegisterFor)
+		}
 	}
 }
 

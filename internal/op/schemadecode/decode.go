@@ -6,6 +6,7 @@ package schemadecode
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 
@@ -44,6 +45,7 @@ type schemaReader struct {
 	err  error // why no such record can be decoded, or nil
 	// omitted has the fields that such a record does not have, even after it is resolved to the pipeline's schema.
 	omitted map[string]string
+	bare    bool // see schemacodec.AvroSchema.IsBare
 }
 
 // NewDecoder returns a decoder of the given fields for one task.
@@ -64,7 +66,7 @@ func (d *decoder) avro(writer *schemacodec.AvroSchema) schemaReader {
 	readAs := cmp.Or(d.schemas.Avro, writer)
 	targets := targetsOf(d.fields, readAs.Meaning)
 	r, err := schemacodec.NewAvroReader(writer, d.schemas.Avro, targets, d.mem, decode.SetValue)
-	return schemaReader{r, err, readAs.Missing(d.names())}
+	return schemaReader{rows: r, err: err, omitted: readAs.Missing(d.names()), bare: writer.IsBare()}
 }
 
 func (d *decoder) proto(m *schemacodec.ProtoMessage) schemaReader {
@@ -145,6 +147,9 @@ func (d *decoder) tagged(r *batch.Record, i int) error {
 		return known.err
 	}
 	d.omitted = known.omitted
+	if known.bare {
+		data = schemacodec.AppendWithLength(d.mem.Alloc(len(data) + binary.MaxVarintLen64)[:0], data)
+	}
 	return known.rows.Read(data, i)
 }
 
@@ -154,7 +159,7 @@ func (d *decoder) readerOf(ctx context.Context, tag []byte) (_ schemaReader, las
 	switch {
 	case d.schemas.Proto != nil:
 		lasts, err := registry.Expect(ctx, tag, d.schemas.Proto)
-		return schemaReader{d.current.rows, err, d.current.omitted}, lasts
+		return schemaReader{rows: d.current.rows, err: err, omitted: d.current.omitted}, lasts
 	case d.schemas.Protobuf:
 		m, err := registry.MessageOf(ctx, tag)
 		if err != nil {
