@@ -4,10 +4,13 @@ import "github.com/tridentd/tridentd/emitter/kafka"
 
 // Shape describes the encoding of the records of a source, or of the rows of a static table.
 type Shape struct {
-	Decode  string   // json, csv, string or bytes
+	Decode  string   // json, csv, kafka, string or bytes
 	Columns []string // csv: the header's columns if it was readable, otherwise the columns in use
 	Exact   bool     // Columns came from a header line
 	Nulls   []string // csv: strings that are read as null
+
+	Separator  byte   // csv in a topic: what separates the cells; otherwise 0
+	Serializer string // kafka: the serializer, such as long
 }
 
 // SourceShape returns the encoding of a source's records, and whether the source exists.

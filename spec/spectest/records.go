@@ -1,6 +1,7 @@
 package spectest
 
 import (
+	"cmp"
 	"encoding/csv"
 	"slices"
 	"strings"
@@ -119,6 +120,8 @@ func (w *writer) value(l *spec.Literal) ([]byte, error) {
 	switch {
 	case l.Kind == spec.LiteralNull:
 		return nil, nil
+	case w.shape.Serializer != "":
+		return w.serialized(l)
 	case l.Kind == spec.LiteralText:
 		return []byte(l.Text), nil
 	case w.shape.Decode == "json":
@@ -158,6 +161,7 @@ func (w *writer) csv(l *spec.Literal) ([]byte, error) {
 	}
 	var b strings.Builder
 	out := csv.NewWriter(&b)
+	out.Comma = rune(cmp.Or(w.shape.Separator, ','))
 	if err := out.Write(cells); err != nil {
 		return nil, w.test.ProblemAt(l, "", "%s: %v", w.what, err)
 	}

@@ -18,11 +18,11 @@ type Encoding uint8
 // The encodings. The zero value is for a source whose settings are invalid.
 const (
 	JSON       Encoding = iota + 1
-	CSV                 // with a header line
+	CSV                 // with a header line, unless Format.Separator is set
 	String              // UTF-8 text, in the field "value"
 	Bytes               // raw bytes, in the field "value"
 	BySchema            // decoded by Format.Schema, as Avro and Protobuf are
-	Serialized          // only for keys: the field "value", decoded by Format.Serializer
+	Serialized          // the field "value", decoded by Format.Serializer
 )
 
 // Format says how the values of records become columns.
@@ -33,6 +33,8 @@ type Format struct {
 	Nulls    []string      // CSV: the texts that stand for null
 	Optional []string      // CSV: the columns that are null in a file that lacks them
 	WholeTo  string        // CSV: a sink that writes all columns, so that a file must not have unknown ones
+	// Separator is set for CSV in topics, which has no header line. Header then names the cells of each record.
+	Separator byte
 	// UnquotedNulls says that a CSV cell in quotes is never null. Without Nulls, an empty cell is then null.
 	UnquotedNulls bool
 	// SQL has the columns of a table in SQL, including record properties, by name. See DeclareSQL.

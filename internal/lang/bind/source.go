@@ -89,7 +89,7 @@ func (b *Builder) Source(name string, f *catalog.Format) *Source {
 			s.field(sf.Name)
 		}
 	}
-	s.open = f.Header == nil
+	s.open = f.Header == nil && f.Encoding != catalog.Serialized
 	return s
 }
 

@@ -22,9 +22,11 @@ import (
 )
 
 func sourceDecode() *setting.Field {
-	f := decodeField("The value format. `json`: an object's fields, or any other document as `value`. `csv`: delimited text with a header. `string` (UTF-8), `bytes`: the field `value`. `avro`, `protobuf`: decoded with a schema file or registry. `parquet`: Parquet files. `debezium`: [change events](formats.md#change-data-capture).")
-	f.Enum = append(f.Enum, "string", "bytes", "avro", "protobuf", "parquet", "debezium")
-	f.EnumOr.Fields = append(append(f.EnumOr.Fields, schemaFormats()...), debeziumField())
+	f := decodeField("The value format. `json`: an object's fields, or any other document as `value`. `csv`: delimited text. `string` (UTF-8), `bytes`, `kafka` (Java's serializers): the field `value`. `avro`, `protobuf`: decoded with a schema file or registry. `parquet`: Parquet files. `debezium`: [change events](formats.md#change-data-capture).")
+	f.Enum = append(f.Enum, "string", "bytes", "avro", "protobuf", "parquet", "debezium", Serialized)
+	csv := f.EnumOr.Fields[0]
+	csv.Fields = append(csv.Fields, csvRecordFields()...)
+	f.EnumOr.Fields = append(append(f.EnumOr.Fields, schemaFormats()...), debeziumField(), serializedField())
 	return f
 }
 
@@ -55,6 +57,9 @@ type Decode struct {
 	nulls         []string
 	unquotedNulls bool
 	Types         []Type
+	// These are set only for CSV in topics.
+	separator byte
+	columns   []string
 	// These apply only to files. content guides the detection of their format. For optional and WholeTo, see
 	// catalog.Format.
 	content  emitter.Content
@@ -67,7 +72,7 @@ type Decode struct {
 	Changes  *debezium.Options // nil unless the kind is debezium
 
 	key            *Decode          // from decode_key; nil if keys are not decoded
-	serializer     serde.Serializer // empty unless this is a key in the format kafka
+	serializer     serde.Serializer // empty unless the kind is kafka
 	SkipTombstones bool
 	InSQL          bool // for hints
 }
@@ -90,7 +95,8 @@ func (b *reader) decode(n *setting.Node, what string) Decode {
 	d.SkipTombstones = n.Get("tombstones").Str() == "skip"
 	d.key = decodeKeyOf(n.Get("decode_key"))
 	b.readTypes(&d, n.Get("types"), what)
-	d.key.chooseSerializer(d.Types)
+	d.chooseSerializer(d.Types, SerializedValue)
+	d.key.chooseSerializer(d.Types, SerializedField)
 	return d
 }
 
@@ -118,24 +124,31 @@ func (b *reader) readTypes(d *Decode, types *setting.Node, what string) {
 var encodings = map[string]catalog.Encoding{
 	"json": catalog.JSON, "csv": catalog.CSV, "string": catalog.String, "bytes": catalog.Bytes,
 	"avro": catalog.BySchema, "protobuf": catalog.BySchema, "parquet": catalog.BySchema, "debezium": catalog.BySchema,
-	ReplicatedRows: catalog.BySchema, SerializedKey: catalog.Serialized,
+	ReplicatedRows: catalog.BySchema, Serialized: catalog.Serialized,
 }
 
 // Format converts the settings decode and types. It checks the declared fields against the header line, if any.
 func (d *Decode) Format(r *diag.Reporter, header []string) catalog.Format {
+	owner := "the file has"
+	if d.separator != 0 {
+		owner = "the records have"
+		header = d.columns
+	}
 	for _, t := range d.Types {
-		if header != nil && !slices.Contains(header, catalog.DataName(t.Name)) {
-			r.Add(t.At, d.suggestColumn(t.Name, header), "the file has no column %s", t.Name)
+		if header != nil && !catalog.IsProperty(t.Name) && !slices.Contains(header, catalog.DataName(t.Name)) {
+			r.Add(t.At, d.suggestColumn(t.Name, header), "%s no column %s", owner, t.Name)
 		}
 	}
 	f := catalog.Format{Encoding: encodings[d.Kind], Types: DeclaredFields(d.Types), Header: header, Nulls: d.nulls}
+	f.Separator = d.separator
 	f.Optional = d.optional
 	f.WholeTo = d.WholeTo
 	f.UnquotedNulls = d.unquotedNulls
 	if d.Kind == ReplicatedRows {
 		replicatedFormat(&f)
-	} else if d.Kind == SerializedKey {
+	} else if d.Kind == Serialized {
 		d.serializedFormat(&f)
+		d.checkSerializedValue(r)
 	} else if d.Changes != nil {
 		d.changeFormat(&f)
 	} else if s := d.Schema; s != nil {
@@ -159,7 +172,7 @@ func (d *Decode) Format(r *diag.Reporter, header []string) catalog.Format {
 		f.Key = new(d.key.Format(r, nil))
 		f.Types, f.Key.Types = splitKeyTypes(f.Types)
 		f.Key.Times = timeFormats(d.Types, expr.Key+".")
-		if d.key.Kind == SerializedKey {
+		if d.key.Kind == Serialized {
 			d.checkSerializedFields(r)
 		}
 	}
@@ -179,6 +192,9 @@ func (d *Decode) Text() string {
 	text := d.Kind
 	if d.serializer != "" {
 		text += " " + string(d.serializer)
+	}
+	if d.separator != 0 {
+		text += fmt.Sprintf(" separator %q columns %q", d.separator, d.columns)
 	}
 	if len(d.nulls) > 0 {
 		text += fmt.Sprintf(" nulls %q", d.nulls)

@@ -9,11 +9,11 @@ import (
 
 func decodeKeyField() *setting.Field {
 	return &setting.Field{
-		Name: "decode_key", Kind: setting.Enum, Enum: []string{"json", "avro", "protobuf", SerializedKey},
+		Name: "decode_key", Kind: setting.Enum, Enum: []string{"json", "avro", "protobuf", Serialized},
 		Default: "none", Example: "decode_key: json",
 		Doc: "The key format: as for `decode`, or `kafka` for Java's serializers. Key fields are `_key.NAME`, " +
 			"also in `types`; a key that is a single value is `_key.value`.",
-		EnumOr: &setting.Field{Kind: setting.Object, Fields: append(schemaFormats(), serializedKeyField())},
+		EnumOr: &setting.Field{Kind: setting.Object, Fields: append(schemaFormats(), serializedField())},
 	}
 }
 

@@ -1,7 +1,9 @@
 package decl
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -10,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
+	"github.com/tridentd/tridentd/internal/format/serde"
 	"github.com/tridentd/tridentd/internal/lang/diag"
 	"github.com/tridentd/tridentd/internal/lang/setting"
 )
@@ -70,12 +73,16 @@ func registerField() *setting.Field {
 // Encode says what a sink's rows are written as.
 type Encode struct {
 	At       diag.Pos
-	Form     string        // json, avro, protobuf, bytes, string
+	Form     string        // json, csv, avro, protobuf, bytes, string, kafka
 	settings *setting.Node // the settings for avro or protobuf; nil if none are given
 	Schema   *Schema
 	Names    []string        // the fields that the sink writes, from all paths that lead to it
 	Subject  *schema.Subject // nil if records have no schema ID
 	derived  *derivation     // nil unless the schema is derived from the sink's columns
+
+	Serializer serde.Serializer    // empty unless the form is kafka
+	Separator  byte                // 0 unless the form is csv, and the sink writes to Kafka
+	Columns    []schemacodec.Field // those of such CSV
 }
 
 func encodeOf(n *setting.Node) Encode {
@@ -86,15 +93,23 @@ func encodeOf(n *setting.Node) Encode {
 	if op, settings := n.Operator(); settings != nil {
 		d.Form, d.settings = op, settings
 	}
+	if d.Form == Serialized {
+		d.Serializer = cmp.Or(serde.Serializer(d.settings.Get("serializer").Str()), serde.Long)
+	}
 	return d
 }
 
 // Plain reports whether a record's value is one field as it is.
-func (d *Encode) Plain() bool { return d.Form == "bytes" || d.Form == "string" }
+func (d *Encode) Plain() bool { return d.Form == "bytes" || d.Form == "string" || d.Form == Serialized }
 
 // text returns the encoding's part of the plan text: its format and its schema.
 func (d *Encode) text() string {
-	if d.Schema == nil {
+	switch {
+	case d.Serializer != "":
+		return d.Form + " " + string(d.Serializer)
+	case d.Separator != 0:
+		return fmt.Sprintf("%s separator %q", d.Form, d.Separator)
+	case d.Schema == nil:
 		return d.Form
 	}
 	return d.Form + d.Schema.text()
@@ -139,6 +154,14 @@ func (s *Sink) subjectName(encoding *Encode, part string) string {
 	return s.Settings.Get("topic").Str() + "-" + part
 }
 
+// perTopic gives each topic of topic_by its own subject for a part of the records, unless the settings name one.
+func (d *Encode) perTopic(subject *schema.Subject, part string) *schema.Subject {
+	if d.settings.Has("subject") {
+		return subject
+	}
+	return subject.PerTopic("-" + part)
+}
+
 // registers reports whether the sink registers its schema. A derived one has no file that the user could register.
 func (d *Encode) registers() bool {
 	if r := d.settings.Get("register"); r != nil {
@@ -166,14 +189,14 @@ func (b *reader) subject(s *Sink, encoding *Encode, part string) *schema.Subject
 	name := s.subjectName(encoding, part)
 	register := encoding.registers()
 	if d.avro != nil {
-		return d.Registry.AvroSubject(name, d.source, register)
+		return encoding.perTopic(d.Registry.AvroSubject(name, d.source, register), part)
 	}
 	if imports := d.proto.Imports(); len(imports) > 0 {
 		b.Add(n.Get("schema").At, "put what the message needs into one file",
 			"sink %s: a schema that imports %s cannot be used with a registry", s.Name, strings.Join(imports, ", "))
 		return nil
 	}
-	return d.Registry.ProtoSubject(name, d.source, d.proto.Index(), register)
+	return encoding.perTopic(d.Registry.ProtoSubject(name, d.source, d.proto.Index(), register), part)
 }
 
 func (d *Encode) registryHint(part string) phrase.Phrase {
@@ -185,11 +208,27 @@ func (d *Encode) registryHint(part string) phrase.Phrase {
 
 // rowWriterOf returns a writer for rows with the given fields, or an error if they do not fit the schema.
 func (d *Encode) rowWriterOf(fields []schemacodec.Field, cols []*vec.Column) (catalog.RowWriter, error) {
-	if d.Form == "avro" {
+	switch {
+	case d.Serializer != "":
+		return serializedWriter{d.Serializer, cols[0]}, nil
+	case d.Separator != 0:
+		return &csvWriter{separator: d.Separator, columns: cols}, nil
+	case d.IsBare():
+		w, err := schemacodec.NewAvroWriter(d.Schema.avro, fields, cols)
+		return schemacodec.BareWriter{Avro: w}, err
+	case d.Form == "avro":
 		return schemacodec.NewAvroWriter(d.Schema.avro, fields, cols)
 	}
 	return schemacodec.NewProtoWriter(d.Schema.proto, fields, cols)
 }
+
+// IsBare reports whether Avro's bytes are written without their length. See schemacodec.AvroSchema.IsBare.
+func (d *Encode) IsBare() bool {
+	return d.Schema != nil && d.Schema.Registry != nil && d.Schema.avro != nil && d.Schema.avro.IsBare()
+}
+
+// HasWriter reports whether the rows are written by the result of Writer.
+func (d *Encode) HasWriter() bool { return d.Schema != nil || d.Serializer != "" || d.Separator != 0 }
 
 // Writer returns a writer for rows whose fields have already been checked against the schema. It panics if they do not
 // fit.

@@ -70,6 +70,9 @@ func avroTypeOf(t sqltype.Type) schemacodec.AvroScalar {
 // avroColumn returns the column for a field of the sink's rows. ok is false if the field's type is unknown.
 func (s *Sink) avroColumn(f rel.Column) (_ schemacodec.AvroColumn, ok bool) {
 	if t, inSQL := s.SQLTypes[f.Name]; inSQL {
+		if limit, ok := s.ScaleLimits[f.Name]; ok && t == sqltype.Numeric {
+			t.Scale = limit
+		}
 		return schemacodec.AvroColumn{Name: f.Name, Type: avroTypeOf(t), Array: t.Array}, true
 	}
 	c := schemacodec.AvroColumn{Name: f.Name, Array: f.Type.Kind == vec.List}
@@ -144,6 +147,6 @@ func (s *Sink) DeriveSchema(r *diag.Reporter, fields []rel.Column) {
 		return
 	}
 	if e.Schema.Registry != nil {
-		e.Subject = e.Schema.Registry.AvroSubject(s.subjectName(e, "value"), text, e.registers())
+		e.Subject = e.perTopic(e.Schema.Registry.AvroSubject(s.subjectName(e, "value"), text, e.registers()), "value")
 	}
 }

@@ -9,12 +9,9 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/tridentd/tridentd/internal/base/phrase"
-	"github.com/tridentd/tridentd/internal/base/vec"
-	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
-	"github.com/tridentd/tridentd/internal/format/serde"
 	"github.com/tridentd/tridentd/internal/lang/diag"
 	"github.com/tridentd/tridentd/internal/lang/setting"
 )
@@ -24,35 +21,26 @@ const textKey = "text"
 
 func encodeKeyField() *setting.Field {
 	return &setting.Field{
-		Name: "encode_key", Kind: setting.Enum, Enum: []string{textKey, "avro", "protobuf", SerializedKey},
+		Name: "encode_key", Kind: setting.Enum, Enum: []string{textKey, "avro", "protobuf", Serialized},
 		Default: "`text`; for a `bytea` in SQL, `kafka`",
 		Example: "encode_key: {avro: {schema: key.avsc}}",
 		Doc:     "The format of a Kafka sink's `key`. See [Written keys](formats.md#written-keys).",
-		EnumOr:  &setting.Field{Kind: setting.Object, Fields: append(encodeFormats("key"), serializedKeyField())},
+		EnumOr:  &setting.Field{Kind: setting.Object, Fields: append(encodeFormats("key"), serializedField())},
 	}
 }
 
 // EncodeKey says how a Kafka sink writes its keys, with a schema or a serializer.
 type EncodeKey struct {
 	Encode
-	Fields     []KeyField
-	serializer serde.Serializer // empty if the keys have a schema
+	Fields []KeyField
 }
 
 // text returns the part of the plan text that identifies the bytes of the keys.
 func (k *EncodeKey) text() string {
-	if k.serializer != "" {
-		return k.Form + " " + string(k.serializer)
+	if k.IsBare() { // earlier releases wrote the length, and a tombstone would miss those keys
+		return k.Encode.text() + " without length"
 	}
 	return k.Encode.text()
-}
-
-// Writer is like Encode.Writer, for keys.
-func (k *EncodeKey) Writer(fields []schemacodec.Field, cols []*vec.Column) catalog.RowWriter {
-	if k.serializer != "" {
-		return serializedWriter{k.serializer, cols[0]}
-	}
-	return k.Encode.Writer(fields, cols)
 }
 
 // KeyField computes the field of a key's schema that has its name.
@@ -73,7 +61,7 @@ func (b *reader) readEncodeKey(s *Sink, n *setting.Node) {
 	case !s.Settings.Has("key"):
 		b.Advise(n.KeyAt, phrase.Option("key", "id"), "sink %s: encode_key needs a key", s.Name)
 	case k.Form == "" || s.Key == nil: // the mistake has been reported
-	case k.Form == SerializedKey:
+	case k.Form == Serialized:
 		b.readSerializedKey(s, k, n)
 	case k.settings == nil:
 		file := map[string]string{"avro": "key.avsc", "protobuf": "key.proto"}[k.Form]
@@ -130,9 +118,7 @@ func (k *EncodeKey) hideIn(c *Changes) {
 func (s *Sink) ConvertKey(f KeyField, x *scalar.Expr) *scalar.Expr {
 	t := s.SQLTypes[f.column]
 	switch {
-	case s.EncodeKey.hasType(f.Name, t),
-		s.EncodeKey.serializer == serde.Bytes && t == sqlfunc.Bytea,
-		s.EncodeKey.serializer == serde.Float && t == sqlfunc.Float4:
+	case s.EncodeKey.hasType(f.Name, t), s.EncodeKey.serializes(t):
 		return sqlfunc.FromOutput(x, t)
 	case t.Elem().IsDocument() && s.EncodeKey.classOf(f.Name) == schemacodec.ObjectField:
 		return sqlfunc.DocumentValue(x)
@@ -143,8 +129,8 @@ func (s *Sink) ConvertKey(f KeyField, x *scalar.Expr) *scalar.Expr {
 // CheckKey checks that keys with the given fields fit the schema of encode_key.
 func (s *Sink) CheckKey(r *diag.Reporter, fields []schemacodec.Field) {
 	k := s.EncodeKey
-	if k.serializer != "" {
-		s.checkSerializedKey(r, fields[0])
+	if k.Serializer != "" {
+		s.checkSerialized(r, &k.Encode, "key", fields[0])
 		return
 	}
 	at := k.settings.Get("schema").At

@@ -14,24 +14,25 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/setting"
 )
 
-// This file has the key format kafka, in which a key is one value as a serializer of Kafka's Java client writes it.
+// This file has the format kafka, in which a serializer of Kafka's Java client writes a record's key or value.
 
 const (
-	// SerializedKey is the name of that format in decode_key and encode_key.
-	SerializedKey = "kafka"
+	// Serialized is the name of that format.
+	Serialized = "kafka"
 	// SerializedField is the field that such a key is read into.
-	SerializedField = catalog.KeyPrefix + serializedValue
+	SerializedField = catalog.KeyPrefix + SerializedValue
 
-	serializedValue = "value"
+	// SerializedValue is the field that such a value is read into.
+	SerializedValue = "value"
 )
 
-func serializedKeyField() *setting.Field {
+func serializedField() *setting.Field {
 	var names []string
 	for _, s := range serde.All {
 		names = append(names, string(s))
 	}
 	return &setting.Field{
-		Name: SerializedKey, Kind: setting.Object, Operator: true,
+		Name: Serialized, Kind: setting.Object, Operator: true,
 		Doc: "One value, as Kafka's Java client writes it. See [Keys from Java](formats.md#keys-from-java).",
 		Fields: []*setting.Field{{
 			Name: "serializer", Kind: setting.Enum, Enum: names, Default: "by the declared type, or `long`",
@@ -40,23 +41,24 @@ func serializedKeyField() *setting.Field {
 	}
 }
 
-// chooseSerializer sets the serializer of a source's keys, if their format has one. declared are the source's types.
-func (d *Decode) chooseSerializer(declared []Type) {
-	if d == nil || d.Kind != SerializedKey {
+// chooseSerializer sets the serializer of a source's keys or values, if their format has one. They are read into
+// field, and declared are the source's types.
+func (d *Decode) chooseSerializer(declared []Type, field string) {
+	if d == nil || d.Kind != Serialized {
 		return
 	}
 	var byType serde.Serializer
-	if i := slices.IndexFunc(declared, func(t Type) bool { return t.Name == SerializedField }); i >= 0 {
+	if i := slices.IndexFunc(declared, func(t Type) bool { return t.Name == field }); i >= 0 {
 		byType, _ = serde.For(declared[i].Kind)
 	}
 	d.serializer = cmp.Or(serde.Serializer(d.Settings.Get("serializer").Str()), byType, serde.Long)
 }
 
-// serializedFormat completes the format of serialized keys.
+// serializedFormat completes the format of serialized keys or values.
 func (d *Decode) serializedFormat(f *catalog.Format) {
 	f.Serializer = d.serializer
-	f.Schema.Fields = []types.Field{{Name: serializedValue, Type: types.Of(d.serializer.Kind())}}
-	f.Schema.Has = func(path string) bool { return path == serializedValue }
+	f.Schema.Fields = []types.Field{{Name: SerializedValue, Type: types.Of(d.serializer.Kind())}}
+	f.Schema.Has = func(path string) bool { return path == SerializedValue }
 }
 
 // checkSerializedFields reports the declared fields that serialized keys lack.
@@ -64,7 +66,17 @@ func (d *Decode) checkSerializedFields(r *diag.Reporter) {
 	for _, t := range d.Types {
 		if _, inKey := catalog.KeyPath(t.Name); inKey && t.Name != SerializedField {
 			r.Add(t.At, "write "+SerializedField, "a key in the format %s is one value, and has no field %s",
-				SerializedKey, t.Name)
+				Serialized, t.Name)
+		}
+	}
+}
+
+// checkSerializedValue reports the declared fields that serialized values lack.
+func (d *Decode) checkSerializedValue(r *diag.Reporter) {
+	for _, t := range d.Types {
+		if !catalog.IsProperty(t.Name) && t.Name != SerializedValue {
+			r.Add(t.At, "name it "+SerializedValue+", or _key for the record's key",
+				"a record in the format %s is one value, and has no field %s", Serialized, t.Name)
 		}
 	}
 }
@@ -73,39 +85,41 @@ func (d *Decode) checkSerializedFields(r *diag.Reporter) {
 func (b *reader) readSerializedKey(s *Sink, k *EncodeKey, n *setting.Node) {
 	if s.Key.Parsed.Members() != nil {
 		b.Add(n.At, "use a key of one column, or give it a schema in avro or protobuf",
-			"sink %s: a key in the format %s is one value, and this one has fields", s.Name, SerializedKey)
+			"sink %s: a key in the format %s is one value, and this one has fields", s.Name, Serialized)
 		return
 	}
-	k.serializer = cmp.Or(serde.Serializer(k.settings.Get("serializer").Str()), serde.Long)
 	field := KeyField{Expr: *s.Key}
 	field.column, _ = s.Key.Parsed.Name()
 	k.Fields = []KeyField{field}
 	s.EncodeKey = k
 }
 
-// checkSerializedKey checks that the serializer of a sink's keys can write the given field.
-func (s *Sink) checkSerializedKey(r *diag.Reporter, key schemacodec.Field) {
-	k := s.EncodeKey
-	fitting, exists := serde.For(key.Type.Kind)
-	option := phrase.Option("encode_key.kafka.serializer", string(cmp.Or(fitting, serde.Long)))
+// checkSerialized checks that a serializer can write a field. part is "key" or "value", and e is its encoding.
+func (s *Sink) checkSerialized(r *diag.Reporter, e *Encode, part string, f schemacodec.Field) {
+	fitting, exists := serde.For(f.Type.Kind)
+	name := string(cmp.Or(fitting, serde.Long))
+	option := phrase.Option("encode.kafka.serializer", name).InSQL("serializer")
+	if part == "key" {
+		option = phrase.Option("encode_key.kafka.serializer", name)
+	}
 	switch {
-	case !exists && key.Type.Kind != vec.Any:
+	case !exists && f.Type.Kind != vec.Any:
 		hint := phrase.ByLanguage{YAML: "convert it, as with int() or string()", SQL: "cast it, as to bigint or text"}
-		r.Advise(k.At, hint, "sink %s: Kafka has no serializer for the key, which is %s", s.Name, key.Type.Article())
-	case s.SQLTypes != nil && !k.settings.Has("serializer"):
-		r.Advise(k.At, option, "sink %s: the type of the key does not determine its serializer", s.Name)
-	case exists && key.Type.Kind != k.serializer.Kind():
-		r.Advise(k.At, option, "sink %s: the serializer %s cannot write the key, which is %s",
-			s.Name, k.serializer, key.Type.Article())
+		r.Advise(e.At, hint, "sink %s: Kafka has no serializer for the %s, which is %s", s.Name, part, f.Type.Article())
+	case s.SQLTypes != nil && !e.settings.Has("serializer"):
+		r.Advise(e.At, option, "sink %s: the type of the %s does not determine its serializer", s.Name, part)
+	case exists && f.Type.Kind != e.Serializer.Kind():
+		r.Advise(e.At, option, "sink %s: the serializer %s cannot write the %s, which is %s",
+			s.Name, e.Serializer, part, f.Type.Article())
 	}
 }
 
-// serializedWriter implements catalog.RowWriter for a column of keys.
+// serializedWriter implements catalog.RowWriter for a column of keys or values.
 type serializedWriter struct {
 	serializer serde.Serializer
-	keys       *vec.Column
+	column     *vec.Column
 }
 
 func (w serializedWriter) Write(dst []byte, i int) ([]byte, error) {
-	return w.serializer.Append(dst, w.keys.Value(i))
+	return w.serializer.Append(dst, w.column.Value(i))
 }

@@ -27,11 +27,11 @@ func sinkField() *setting.Field {
 	}, connectorFields(connector.Sinks), []*setting.Field{
 		{
 			Name: "encode", Kind: setting.Enum,
-			Enum: []string{"json", "csv", "parquet", "avro", "protobuf", "bytes", "string"}, Default: "json",
-			Doc: "The value format. `json`: an object of the row's fields. Files only: `csv`, `parquet`. Kafka " +
-				"only: `avro` and `protobuf`, with a schema; `bytes` and `string`, which write `value` or the only " +
-				"field (null is a tombstone).",
-			EnumOr: &setting.Field{Kind: setting.Object, Fields: encodeFormats("value")},
+			Enum: []string{"json", "csv", "parquet", "avro", "protobuf", "bytes", "string", Serialized}, Default: "json",
+			Doc: "The value format. `json`: an object of the row's fields. Files and Kafka: `csv`. Files only: " +
+				"`parquet`. Kafka only: `avro` and `protobuf`, with a schema; `bytes`, `string` and `kafka` (Java's " +
+				"serializers), which write `value` or the only field (null is a tombstone).",
+			EnumOr: &setting.Field{Kind: setting.Object, Fields: append(encodeFormats("value"), encodeCSVField(), serializedField())},
 		},
 		encodeKeyField(),
 		sinkDecimalsField(),
@@ -82,6 +82,8 @@ type Sink struct {
 	Locale     sqlfunc.Locale
 	MinimalKey []string // see sinkport.Form
 	ByteaKey   bool     // see plan.SinkTraits
+	// ScaleLimits has the largest scale of each numeric column whose scale varies, where that is known.
+	ScaleLimits map[string]int
 
 	statesChanges  bool                         // it has the setting changes, valid or not
 	decimalNumbers bool                         // it writes JSON with json_decimals: number
@@ -115,11 +117,12 @@ func (b *reader) sink(name string, n *setting.Node) *Sink {
 	case connectors.AsValues:
 	}
 	form := n.Get("encode")
-	if s.File == nil && (form.Str() == "csv" || form.Str() == "parquet") {
+	if s.File == nil && form.Str() == "parquet" {
 		b.Advise(form.At, phrase.Encode("json"), "%s is only for file sinks", form.Text)
 	}
 	if !s.Table {
 		s.Encode = encodeOf(form)
+		b.readEncodeCSV(s)
 		if k := s.Settings.Get("key"); k != nil && k.Field.Kind == setting.Expr {
 			s.Key = &b.AppendExpr(nil, "key", k)[0]
 		}
@@ -254,6 +257,12 @@ func (s *Sink) NewValidator() func(row []byte) error {
 // the sink; from names the path in messages.
 func (s *Sink) CheckFields(r *diag.Reporter, fields []schemacodec.Field, from string) {
 	s.fitsSchema(r, fields)
+	if s.Encode.Serializer != "" && len(fields) == 1 {
+		s.checkSerialized(r, &s.Encode, "value", fields[0])
+	}
+	if s.Encode.Separator != 0 {
+		s.csvColumns(r, fields, from)
+	}
 	if s.Table {
 		s.tableTypes(fields)
 	}

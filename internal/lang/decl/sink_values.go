@@ -5,6 +5,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
+	"github.com/tridentd/tridentd/internal/format/serde"
 	"github.com/tridentd/tridentd/sink/filesink"
 	"github.com/tridentd/tridentd/sink/sqlsink"
 )
@@ -25,7 +26,7 @@ func (s *Sink) Convert(field rel.Column) *scalar.Expr {
 		return sqlfunc.DocumentText(output)
 	case s.WritesDocumentValue(field.Name, t):
 		return sqlfunc.DocumentValue(output)
-	case s.WritesBytes(t), s.Encode.hasType(field.Name, t):
+	case s.WritesBytes(t), s.Encode.hasType(field.Name, t), s.Encode.serializes(t):
 		return sqlfunc.FromOutput(output, t)
 	}
 	return s.Encode.convertLength(field.Name, t, output)
@@ -66,7 +67,7 @@ func (s *Sink) WritesDocumentText(t sqlfunc.Type) bool {
 	case s.Connector == "postgres", s.hasFiles(filesink.FormParquet), s.Encode.derived != nil:
 		return true
 	}
-	return !t.Array && (s.Connector == "sqlite" || s.hasFiles(filesink.FormCSV))
+	return !t.Array && (s.Connector == "sqlite" || s.hasFiles(filesink.FormCSV) || s.Encode.Separator != 0)
 }
 
 func (s *Sink) hasFiles(form filesink.Form) bool {
@@ -76,6 +77,11 @@ func (s *Sink) hasFiles(form filesink.Form) bool {
 // WritesBytes reports whether a column of type t is a bytea that becomes the whole value of a record.
 func (s *Sink) WritesBytes(t sqlfunc.Type) bool {
 	return t == sqlfunc.Bytea && s.Encode.Form == "bytes"
+}
+
+// serializes reports whether the serializer has the column's own type, where JSON has a string or a double.
+func (d *Encode) serializes(t sqlfunc.Type) bool {
+	return d.Serializer == serde.Bytes && t == sqlfunc.Bytea || d.Serializer == serde.Float && t == sqlfunc.Float4
 }
 
 // hasType reports whether the schema has the column's own type, where JSON has a string or a double.

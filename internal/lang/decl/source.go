@@ -127,13 +127,14 @@ func (b *reader) source(name string, n *setting.Node) *Source {
 	case traits.Replicates:
 		b.readReplicated(s, n)
 		return s
-	case d != nil && s.Decode.Kind == "csv" && !traits.CSV && s.connector != "":
-		b.Advise(d.At, phrase.Decode("json"),
-			"csv needs a file with a header line; %s records have none", s.connector)
+	case d != nil && s.Decode.Kind == "csv" && s.connector != "":
+		b.readCSVRecords(s, d, traits.CSV)
+	case d != nil && s.Decode.Kind == Serialized && s.connector == "file":
+		b.Advise(d.At, phrase.Decode("json"), "the format %s is for topics, and not for files", Serialized)
 	case d == nil && traits.Decode != nil:
 		s.Decode.Kind = traits.Decode(s.Settings.ConnectorValue(s.connector))
 	case d == nil && s.connector != "" && !n.Has("decode"):
-		b.Add(n.KeyAt, "", "%s needs %s: json, csv, avro, protobuf, parquet, debezium, string or bytes",
+		b.Add(n.KeyAt, "", "%s needs %s: json, csv, avro, protobuf, parquet, debezium, kafka, string or bytes",
 			phrase.Source(name), phrase.ByLanguage{YAML: "decode", SQL: "a format"})
 	}
 	if t := n.Get("time"); t != nil && b.eventTime(s, t) {

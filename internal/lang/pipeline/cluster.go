@@ -29,7 +29,7 @@ func (p *Pipeline) checkCluster() {
 		if s.Replicated() {
 			report(s.Settings.KeyAt, plan.ErrReceivedInCluster)
 		} else if in := s.Input; in.Source != nil {
-			report(s.Settings.KeyAt, plan.CheckDistributed(new(p.planSource(s.Name, in, s.Decode.Kind))))
+			report(s.Settings.KeyAt, plan.CheckDistributed(new(p.planSource(s.Name, in, s.Decode.Framing()))))
 		}
 	}
 }

@@ -154,7 +154,7 @@ func (p *Pipeline) fillCatalog() {
 		c.Sources[s.Name].Connector = p.wireSource(s)
 	}
 	for _, s := range p.Decl.Statics {
-		src := p.planSource(s.Name, s.Input, s.Decode.Kind)
+		src := p.planSource(s.Name, s.Input, s.Decode.Framing())
 		c.Tables[s.Name].Connector = plan.Static{Name: s.Name, Open: src.Open, Check: src.Check}
 	}
 	c.Sinks = p.planSinks()

@@ -8,10 +8,13 @@ import (
 
 // Shape describes the encoding of the records of a source, or of the rows of a static table.
 type Shape struct {
-	Decode  string   // json, csv, string or bytes
+	Decode  string   // json, csv, kafka, string or bytes
 	Columns []string // csv: the header's columns if it was readable, otherwise the columns in use
 	Exact   bool     // Columns came from a header line
 	Nulls   []string // csv: strings that are read as null
+
+	Separator  byte   // csv in a topic: what separates the cells; otherwise 0
+	Serializer string // kafka: the serializer, such as long
 }
 
 // SourceShape returns the encoding of a source's records, and whether the source exists.
@@ -39,6 +42,8 @@ func recordShape(decode string, f *catalog.Format, columns rel.SourceColumns) Sh
 		decode = "json" // the envelope of a change event, or a row as tests write it
 	}
 	s := Shape{Decode: decode, Columns: f.Header, Exact: f.Header != nil, Nulls: f.Nulls}
+	s.Separator = f.Separator
+	s.Serializer = string(f.Serializer)
 	if !s.Exact {
 		for _, c := range columns {
 			if c.Needed() && c.Origin == rel.FromValue {

@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"unicode/utf8"
@@ -9,8 +10,10 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/format/csvscan"
 	"github.com/tridentd/tridentd/internal/format/jsonscan"
 	"github.com/tridentd/tridentd/internal/format/jsonvalue"
+	"github.com/tridentd/tridentd/internal/format/schemacodec"
 	"github.com/tridentd/tridentd/internal/lang/decl"
 )
 
@@ -24,11 +27,22 @@ func (p *Pipeline) SinkValue(sink string, b []byte) ([]byte, error) {
 	d := &p.Decl.Sinks[i].Encode
 	if d.Plain() {
 		v := value.BytesOf(b)
-		if utf8.Valid(b) {
+		if d.Serializer != "" {
+			var err error
+			if v, err = d.Serializer.Decode(b); err != nil {
+				return nil, fmt.Errorf("sink %s: %w", sink, err)
+			}
+		} else if utf8.Valid(b) {
 			v = value.StringOf(string(b))
 		}
 		out := append(value.AppendJSON([]byte{'{'}, value.StringOf(d.Names[0])), ':')
 		return append(value.AppendJSON(out, v), '}'), nil
+	}
+	if d.Separator != 0 {
+		return csvValue(d, b)
+	}
+	if d.IsBare() {
+		b = schemacodec.AppendWithLength(nil, b)
 	}
 	if d.Schema == nil {
 		return withDocuments(p.Decl.Sinks[i], b)
@@ -53,6 +67,36 @@ func (p *Pipeline) SinkValue(sink string, b []byte) ([]byte, error) {
 		}
 		out = append(value.AppendJSON(out, value.StringOf(f.Name)), ':')
 		out = value.AppendJSON(out, f.Column.Value(0))
+	}
+	return append(out, '}'), nil
+}
+
+// csvValue is SinkValue for a record of CSV.
+func csvValue(d *decl.Encode, row []byte) ([]byte, error) {
+	dialect := csvscan.Dialect{Separator: d.Separator}
+	cells, _, err := dialect.Split(row, nil, nil)
+	if err == nil {
+		err = csvscan.Count(cells, len(d.Columns))
+	}
+	if err != nil {
+		return nil, err
+	}
+	quoted := dialect.Quoted(row, nil)
+	out := []byte{'{'}
+	for i, c := range d.Columns {
+		if i > 0 {
+			out = append(out, ',')
+		}
+		out = append(value.AppendJSON(out, value.StringOf(c.Name)), ':')
+		isText := slices.Contains([]vec.Kind{vec.String, vec.Bytes, vec.Decimal}, c.Type.Kind)
+		switch {
+		case len(cells[i]) == 0 && !quoted[i]:
+			out = append(out, "null"...)
+		case !isText && json.Valid(cells[i]):
+			out = append(out, cells[i]...)
+		default:
+			out = value.AppendJSON(out, value.StringOf(string(cells[i])))
+		}
 	}
 	return append(out, '}'), nil
 }

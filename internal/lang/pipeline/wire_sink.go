@@ -30,7 +30,7 @@ func (p *Pipeline) planSinks() []*catalog.Sink {
 		out := &catalog.Sink{Connector: p.planSink(s.Name, s.Text(), s), NewValidator: s.NewValidator}
 		need, _ := roworder.NeedOf(s.Target)
 		out.Keyed = need == roworder.KeyOrder || s.Key != nil || s.Table && len(s.RemovalKey()) > 0
-		if s.Encode.Schema != nil {
+		if s.Encode.HasWriter() {
 			out.NewWriter = func(fields []types.Field, columns []*vec.Column) catalog.RowWriter {
 				return s.Encode.Writer(codecFields(fields), columns)
 			}

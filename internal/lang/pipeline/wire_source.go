@@ -29,7 +29,7 @@ func (p *Pipeline) watchColumns(pl *plan.Plan, remedy string) {
 
 // wireSource builds the plan.Source for a declared source. The compiler adds its tasks later.
 func (p *Pipeline) wireSource(s *decl.Source) plan.Source {
-	src := p.planSource(s.Name, s.Input, s.Decode.Kind)
+	src := p.planSource(s.Name, s.Input, s.Decode.Framing())
 	src.OnBad = s.OnBad
 	src.Time = s.Time
 	src.LoadFirst = s.LoadsFirst()
@@ -45,11 +45,7 @@ func (p *Pipeline) wireSource(s *decl.Source) plan.Source {
 }
 
 // planSource builds a plan.Source from a connector, including the optional interfaces that the connector implements.
-func (p *Pipeline) planSource(id string, in decl.Input, decode string) plan.Source {
-	framing := emitter.Lines
-	if decode == "csv" {
-		framing = emitter.CSV
-	}
+func (p *Pipeline) planSource(id string, in decl.Input, framing emitter.Framing) plan.Source {
 	out := plan.Source{ID: id, Mirrored: in.Mirrored, Check: p.checkOf(in.Source)}
 	out.Open = func(env plan.Env) (emitter.Emitter, error) { return in.Source.Open(id, framing, p.inDir(env)) }
 	if s, ok := in.Source.(decl.MirroredSource); ok && len(in.Mirrored) > 0 {

@@ -11,7 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
 )
 
-// This file chooses the serializer of a key in the format kafka by the type of its column. The choice becomes a
+// This file chooses the serializer of a key or a value in the format kafka by the type of its column. The choice becomes a
 // setting, so it is part of the plan, and a migration notices when another type changes the bytes of the keys.
 
 // serializerOf returns the serializer of Kafka's Java client for a type, if there is one.
@@ -41,15 +41,15 @@ func serializerOf(t sqlfunc.Type) (serde.Serializer, bool) {
 	return "", false
 }
 
-// lacksSerializer reports whether the option decode_key or encode_key, which may be nil, is just the format kafka.
+// lacksSerializer reports whether the option of a format, which may be nil, is just the format kafka.
 func lacksSerializer(format *option) bool {
-	return format != nil && len(format.values) == 1 && format.values[0].Text == decl.SerializedKey
+	return format != nil && len(format.values) == 1 && format.values[0].Text == decl.Serialized
 }
 
-// implySerializer replaces the value of the option decode_key or encode_key with the setting of a serializer.
+// implySerializer replaces the value of the option of a format with the setting of a serializer.
 func implySerializer(format *option, s serde.Serializer) {
 	format.values = nil
-	format.below(format.at, decl.SerializedKey, "serializer").imply(string(s))
+	format.below(format.at, decl.Serialized, "serializer").imply(string(s))
 }
 
 // chooseSerializer completes the option decode_key of a table, which may be nil.
@@ -63,7 +63,7 @@ func (s *script) chooseSerializer(format *option, t *sqlfile.Table) {
 	case name == "":
 		s.Add(s.pos(format.at), "declare a column such as _key bigint, or a PRIMARY KEY of one column",
 			"the format %s reads a key by the type of its column, and table %s has no such column",
-			decl.SerializedKey, t.Name)
+			decl.Serialized, t.Name)
 	case !exists:
 		s.Add(s.pos(format.at), explicit, "Kafka has no serializer for column %s, which has the type %s", name, typ)
 	default:
@@ -85,7 +85,42 @@ func serializedColumn(t *sqlfile.Table) (name string, _ sqlfunc.Type) {
 			}
 		}
 	}
+	for _, c := range t.Columns {
+		if c.Name == catalog.RecordKey {
+			return c.Name, c.Type
+		}
+	}
 	return "", sqlfunc.Type{}
+}
+
+// chooseValueSerializer completes the settings of a table in the format kafka. at is the position of the format.
+func (s *script) chooseValueSerializer(entry *option, t *sqlfile.Table, at int) {
+	for _, c := range t.Columns {
+		if c.Name != decl.SerializedValue || entry.find("decode") != nil {
+			continue
+		}
+		if serializer, exists := serializerOf(c.Type); exists {
+			implySerializer(entry.below(at, "decode"), serializer)
+		} else {
+			s.Add(s.pos(c.At), "add an option such as serializer = 'long'",
+				"Kafka has no serializer for column %s, which has the type %s", c.Name, c.Type)
+		}
+	}
+}
+
+// chooseValueSerializer completes the settings of a sink in the format kafka. Package decl reports any mistake.
+func (w sqlSink) chooseValueSerializer() {
+	format := w.entry.find("encode")
+	if !lacksSerializer(format) || w.q.root == nil {
+		return
+	}
+	column := decl.SerializedValue
+	if names := w.q.columnNames(); len(names) == 1 {
+		column = names[0]
+	}
+	if serializer, exists := serializerOf(w.q.typesByName()[column]); exists {
+		implySerializer(format, serializer)
+	}
 }
 
 // chooseSerializer completes the option encode_key of a sink whose key is a column. Package decl reports any other key.
@@ -97,7 +132,7 @@ func (w sqlSink) chooseSerializer() {
 	}
 	keyType := w.q.typesByName()[copiedColumn(key.values[0].Text)]
 	if w.kind == "kafka" && keyType == sqlfunc.Bytea && w.entry.find("encode_key") == nil {
-		w.entry.below(w.q.At, "encode_key").imply(decl.SerializedKey)
+		w.entry.below(w.q.At, "encode_key").imply(decl.Serialized)
 		w.q.byteaKey = true
 	}
 	format := w.entry.find("encode_key")

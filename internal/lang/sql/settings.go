@@ -172,7 +172,11 @@ func group(f *setting.Field, parent *option, path []string, except ...string) op
 func (s *script) route(options []sqlfile.Option, own []string, groups ...optionGroup) {
 	known := slices.Clone(own)
 	for _, g := range groups {
-		known = append(known, g.names...)
+		for _, name := range g.names {
+			if !slices.Contains(known, name) { // a connector and a format may both have it
+				known = append(known, name)
+			}
+		}
 	}
 	for _, o := range options {
 		switch i := slices.IndexFunc(groups, func(g optionGroup) bool { return slices.Contains(g.names, o.Path[0]) }); {

@@ -52,7 +52,7 @@ func (s *script) sink(root *option, g *setting.Field, q *query) {
 	w.isTable = connectors.TraitsOf(c.Name).Rows == connectors.AsColumns
 	if w.isTable {
 		target.below(q.At, "columns").imply(columns...)
-	} else if format.Text != "string" && format.Text != "bytes" {
+	} else if format.Text != "string" && format.Text != "bytes" && format.Text != decl.Serialized {
 		entry.below(q.At, "fields").imply(columns...)
 	}
 	if q.Key != nil && (w.isTable || c.Name == "kafka") {
@@ -74,6 +74,7 @@ func (s *script) sink(root *option, g *setting.Field, q *query) {
 			"the rows of sink %s can change, and the connector %s cannot replace or delete a row", q.Name, c.Name)
 	}
 	w.chooseSerializer()
+	w.chooseValueSerializer()
 }
 
 // addOmittedSinks adds the settings of the sinks that an import leaves out, so that they are checked. Their keys cannot
@@ -280,6 +281,9 @@ func (s *script) declareForms(d *decl.Declaration) {
 		target.Locale = s.content.Locale
 		target.MinimalKey = q.minimalKey
 		target.ByteaKey = q.byteaKey
+		if q.Bound != nil {
+			target.ScaleLimits = q.Bound.ScaleLimits()
+		}
 	}
 }
 

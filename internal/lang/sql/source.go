@@ -8,6 +8,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/bind"
+	"github.com/tridentd/tridentd/internal/lang/connectors"
 	"github.com/tridentd/tridentd/internal/lang/decl"
 	"github.com/tridentd/tridentd/internal/lang/expr"
 	"github.com/tridentd/tridentd/internal/lang/setting"
@@ -59,6 +60,12 @@ func (s *script) source(root *option, g *setting.Field, t *sqlfile.Table) {
 	}
 	if format.Text == "debezium" {
 		describeChanges(entry, t, format.At)
+	}
+	if format.Text == decl.Serialized {
+		s.chooseValueSerializer(entry, t, format.At)
+	}
+	if format.Text == "csv" && !connectors.TraitsOf(c.Name).CSV {
+		implyCSVColumns(entry, t, format.At)
 	}
 	if format.Text != "string" && format.Text != "bytes" {
 		if format.Text != "debezium" && c.Name != "postgres" { // a database always sends the offset
@@ -128,6 +135,19 @@ func declareTypes(entry *option, t *sqlfile.Table) {
 		if !catalog.IsProperty(c.Name) && c.Name != catalog.OpField {
 			entry.below(c.At, "types", c.Name).imply(c.Type.Decoded().Kind.String())
 		}
+	}
+}
+
+// implyCSVColumns names the cells of CSV records after the table's columns, unless the options name them.
+func implyCSVColumns(entry *option, t *sqlfile.Table, at int) {
+	var columns []string
+	for _, c := range t.Columns {
+		if !catalog.IsProperty(c.Name) {
+			columns = append(columns, catalog.DataName(c.Name))
+		}
+	}
+	if columns != nil {
+		entry.below(at, "decode", "csv", "columns").imply(columns...)
 	}
 }
 

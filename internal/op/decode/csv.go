@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/format/csvscan"
+	"github.com/tridentd/tridentd/internal/format/delimited"
 	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -59,6 +60,9 @@ func headerError(err error, remedy phrase.Phrase) *batch.Error {
 }
 
 func (d *csvDecoder) Header(columns []string) error {
+	if d.format.Separator != 0 {
+		columns = d.format.Header
+	}
 	if columns == nil {
 		return headerError(errors.New("the source has no columns"), phrase.Plain("read csv from files with a header line"))
 	}
@@ -140,20 +144,16 @@ func (d *csvDecoder) Decode(r *batch.Record, i int) error {
 	if d.dropped != nil {
 		return d.dropped
 	}
-	dialect := csvscan.DialectOf(r)
-	var err error
-	if d.texts, d.scratch, err = dialect.Split(r.Value, d.texts[:0], d.scratch); err == nil {
-		err = csvscan.Count(d.texts, d.columns)
-	}
+	row, dialect, err := d.split(r)
 	if err != nil {
-		return dialect.RecordError(r.Value, err)
+		return err
 	}
 	for _, u := range d.unnamed {
 		if len(bytes.TrimSpace(d.texts[u.at])) > 0 {
 			d.task.Context.Warn(u.warning)
 		}
 	}
-	d.nulls.begin(r.Value, dialect)
+	d.nulls.begin(row, dialect)
 	for k, at := range d.at {
 		f := &d.fields[k]
 		switch {
@@ -169,6 +169,30 @@ func (d *csvDecoder) Decode(r *batch.Record, i int) error {
 		}
 	}
 	return nil
+}
+
+// split fills d.texts with the cells of a record. It returns the record's row and its dialect.
+func (d *csvDecoder) split(r *batch.Record) (row []byte, dialect csvscan.Dialect, err error) {
+	inTopic := d.format.Separator != 0
+	if inTopic {
+		row = delimited.TrimLineEnd(r.Value)
+		dialect = csvscan.Dialect{Separator: d.format.Separator, Decimal: '.'}
+	} else {
+		row = r.Value
+		dialect = csvscan.DialectOf(r)
+	}
+	d.texts, d.scratch, err = dialect.Split(row, d.texts[:0], d.scratch)
+	switch {
+	case err == nil && inTopic && len(d.texts) != d.columns:
+		err = batch.WithRemedy(fmt.Errorf("the record has %d cells, and the source has %d columns", len(d.texts), d.columns),
+			"declare a column for each cell, in their order, and check the separator")
+	case err == nil:
+		err = csvscan.Count(d.texts, d.columns)
+	}
+	if err != nil && !inTopic {
+		err = dialect.RecordError(row, err)
+	}
+	return row, dialect, err
 }
 
 // setSQL is set for a column with a SQL type.

@@ -59,6 +59,9 @@ func New(f *catalog.Format, fields []catalog.Target, mem *vec.Arena, task *Task)
 	case catalog.String, catalog.Bytes:
 		return plainDecoder{}
 	case catalog.Serialized:
+		if len(fields) == 0 {
+			return &serializedDecoder{serializer: f.Serializer}
+		}
 		return newSerializedDecoder(f.Serializer, fields[0], mem)
 	case catalog.BySchema:
 		fields = slices.Clone(fields)

@@ -120,7 +120,7 @@ func (e *Encoder) fill(r *sink.Record, out *Arena, i int, remove bool) (err erro
 		return errKeylessTombstone
 	case remove, e.write.Plain && e.columns[0].IsNull(i):
 		return nil
-	case e.write.Plain:
+	case e.write.Plain && e.writer == nil:
 		out.bytes, err = appendPlain(out.bytes, e.columns[0].Value(i), e.write.Text)
 	case e.writer == nil:
 		out.bytes = e.appendObject(out.bytes, i, e.all)

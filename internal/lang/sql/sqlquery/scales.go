@@ -2,6 +2,7 @@ package sqlquery
 
 import (
 	"slices"
+	"sync"
 
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
@@ -26,6 +27,21 @@ func (b *binder) addScales(view *relation) (added []algebra.ID) {
 		view.node, added = b.ids.Compute(view.node, "scales", scales)
 	}
 	return added
+}
+
+// ScaleLimits returns the largest scale of each numeric result whose scale varies, by name, where that is known.
+func (q *Query) ScaleLimits() map[string]int {
+	origins := sync.OnceValue(func() sqlfunc.ScaleOrigins { return algebra.Scales(q.Root) })
+	limits := map[string]int{}
+	for _, c := range q.whole.columns {
+		if c.Text == nil || c.Type != sqlfunc.Numeric {
+			continue
+		}
+		if limit := origins().Limit(c.Text); limit.Known {
+			limits[c.name] = limit.Digits
+		}
+	}
+	return limits
 }
 
 // TextName returns the name under which an algebra.Table has the text of a column that KeepsScale. It is not the name

@@ -1,0 +1,28 @@
+// Package delimited writes the rows of CSV that are records of a topic, as in ksqlDB's format DELIMITED. Such a row has
+// no header and no line end. A null is an empty cell.
+package delimited
+
+import "bytes"
+
+// AppendCell appends a cell that is not null. It is in quotes if it is empty, or has a separator, a quote or a line end.
+func AppendCell(dst, text []byte, separator byte) []byte {
+	if len(text) > 0 && bytes.IndexByte(text, separator) < 0 && !bytes.ContainsAny(text, "\"\r\n") {
+		return append(dst, text...)
+	}
+	dst = append(dst, '"')
+	for _, c := range text {
+		if c == '"' {
+			dst = append(dst, '"')
+		}
+		dst = append(dst, c)
+	}
+	return append(dst, '"')
+}
+
+// TrimLineEnd removes the line end that some producers leave at the end of a row.
+func TrimLineEnd(row []byte) []byte {
+	if trimmed, ok := bytes.CutSuffix(row, []byte{'\n'}); ok {
+		return bytes.TrimSuffix(trimmed, []byte{'\r'})
+	}
+	return row
+}
