@@ -93,7 +93,8 @@ func TestARebuildThatLacksAnswersNeedsFromInput(t *testing.T) {
 func TestARebuildSkipsCallsThatItDoesNotNeed(t *testing.T) {
 	dir := t.TempDir()
 	want := run(t, scoring(new(service).ask, nil), in(dir), "serials")
-	p := engine.New("test", engine.WithMigration(engine.Migration{Name: "edit", Rebuild: []string{"serials"}, Accept: true}))
+	m := engine.Migration{Name: "edit", Rebuild: []string{"serials"}, StartEmpty: []string{"others", "found"}, Accept: true}
+	p := engine.New("test", engine.WithMigration(m))
 	all := numbers(p, 60)
 	keep(engine.Call(all, "risk", modulo7, stopped, score), "serials")
 	added := keep(engine.Call(all, "added", itself, stopped, score), "others")

@@ -16,8 +16,7 @@ var elsewhere = map[string]string{
 	"engine.Apply": "TestApply", "Apply": "TestApply", "engine.Each": "ExampleEach", "Peek": "ExampleStream_Peek",
 	"engine.FutureBound": "TestATimeFarInTheFuture", "engine.IdleAfter": "TestIdleSourceLetsWindowsClose",
 	"engine.SkipTombstones": "TestTombstonesAndSchemaIDsInJSON", "engine.LoadFirst": "TestLoadFirst",
-	"engine.LoadAlongside": "TestLookedUpTablesAreLoadedFirst",
-	"engine.UpsertTo":      "TestUpsertToKeepsATableEqualAcrossRuns", "engine.To": "TestSink",
+	"engine.UpsertTo": "TestUpsertToKeepsATableEqualAcrossRuns", "engine.To": "TestSink",
 	"engine.Query": "TestQuery", "engine.WindowQuery": "TestWindowQuery", "engine.Latest": "TestLatestOrder",
 	"engine.Retention": "TestWindowsAreDroppedAfterTheirRetention",
 	"engine.FlatMap":   "ExampleFlatMap", "engine.Merge": "TestOrderOfMergedSources", "Delete": "TestPartitionPersist",
@@ -26,6 +25,7 @@ var elsewhere = map[string]string{
 	"Ask": "TestAsk", "AskSnapshot": "TestQuery", "engine.UpdateByKey": "ExampleUpdateByKey",
 	"engine.UpdateInTimeOrder": "", // package backlog generates it
 	"engine.AdvanceWhenIdle":   "", // package quiet runs it with a real clock
+	"engine.LoadAlongside":     "", // package e2e/kafka has TestLookedUpTablesAreLoadedFirst
 	"Maps":                     "", // package updaters has TestMapsAgainstGoMaps
 	"Remove":                   "", // package yaml has TestLatestInGoRemovesRows
 	"engine.Capture":           "", // package yaml compares it with a simulated database
