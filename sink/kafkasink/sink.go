@@ -198,7 +198,7 @@ func (s *Sink) connect(ctx context.Context, opts ...kgo.Opt) error {
 		kgo.MaxBufferedRecords(maxBuffered), kgo.ConcurrentTransactionsBackoff(transactionBackoff),
 		kgo.MetadataMinAge(metadataMinAge),
 	}
-	client, err := kafkaconn.NewClient(s.cfg.Pipeline, slices.Concat(defaults, s.cfg.Client, opts, []kgo.Opt{
+	client, err := kafkaconn.NewClient(s.cfg.Pipeline, slices.Concat(defaults, s.cfg.Client, s.timeouts.options(), opts, []kgo.Opt{
 		kgo.RequiredAcks(kgo.AllISRAcks()),
 		kgo.ProducerBatchCompression(codecs[s.cfg.Compression]),
 		kgo.ProducerBatchMaxBytes(s.cfg.MaxRecordBytes),

@@ -64,6 +64,16 @@ func (t *timeouts) refused(limit time.Duration) bool {
 	return true
 }
 
+// options returns the client options for the next producer. After a timeout, each request gets the longer time too.
+// Slow brokers may need more than the client's 20 seconds for a full one, which it would then repeat endlessly.
+func (t *timeouts) options() []kgo.Opt {
+	const usual, most = 10 * time.Second, 15 * time.Minute // franz-go's default and limit
+	if t.next <= max(t.configured, usual) {
+		return nil
+	}
+	return []kgo.Opt{kgo.RequestTimeoutOverhead(min(t.next, most))}
+}
+
 // brokersLimit returns the value of maxTransaction, or 0 if it cannot be read.
 func brokersLimit(ctx context.Context, client *kgo.Client) time.Duration {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), describeTimeout)
