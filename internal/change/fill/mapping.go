@@ -155,6 +155,7 @@ func (m *Mapping) commit(ctx context.Context) error {
 	m.shards = make([][]state.Write, len(m.shards))
 	m.rows, m.bytes = 0, 0
 	_, last := m.db.Ledger()
-	e := txstate.Entry{Txid: last + 1, Reset: m.asReset}
+	// Without a version, an executor that continues this store would take it for an earlier release's.
+	e := txstate.Entry{Txid: last + 1, Reset: m.asReset, Semantics: txstate.CurrentSemantics}
 	return m.db.Commit(ctx, []pebblestate.Commit{{Entry: e, Schemas: m.schemas, Sets: []*state.WriteSet{set}}})
 }

@@ -132,7 +132,8 @@ func (w *timedRows) commit(ctx context.Context) error {
 	}
 	_, last := w.db.Ledger()
 	sets := []*state.WriteSet{&piece.timers, &piece.rows}
-	return w.db.Commit(ctx, []pebblestate.Commit{{Entry: txstate.Entry{Txid: last + 1}, Sets: sets}})
+	entry := txstate.Entry{Txid: last + 1, Semantics: txstate.CurrentSemantics}
+	return w.db.Commit(ctx, []pebblestate.Commit{{Entry: entry, Sets: sets}})
 }
 
 // withMovedTimers replaces the timers of the states in Edits.Timers, among those that the switch writes.

@@ -155,7 +155,7 @@ func TestATableDoesNotRaiseAnIdleReader(t *testing.T) {
 		})
 	}
 	t.Run("unless an operator reads the records of both", func(t *testing.T) {
-		pl := inFile(t, "p.yaml", yamlText, "sinks:", fmt.Sprintf(window, "[priced, rules]"))
+		pl := inFile(t, "p.yaml", yamlText, "sinks:", fmt.Sprintf(window, "[priced, rules]"), "lateness: 0s", "lateness: 0s, idle: 1m")
 		newTrial(t, pl, steps...).run().expectLate()
 	})
 }

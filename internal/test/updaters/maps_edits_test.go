@@ -144,7 +144,7 @@ func TestEntriesDoNotReturnWithTheirUpdater(t *testing.T) {
 func TestAnUpdaterThatReturnsWithoutItsMapNeedsADecision(t *testing.T) {
 	dir := t.TempDir()
 	run(t, carts(2, "items", int64(5)), dir, false)
-	p := engine.New("test")
+	p := engine.New("test", engine.WithMigration(engine.Migration{Name: "other", StartEmpty: []string{"other"}}))
 	engine.Latest(numberStream(p, 2), "other", func(n int64) int64 { return n })
 	run(t, p, dir, false)
 	expectError(t, startError(t, carts(2, "", 0, accepting("return")), dir), `Drop: []string{"carts.items"}`)
