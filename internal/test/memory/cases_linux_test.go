@@ -58,10 +58,10 @@ sinks:
 
 // One block of rows, each with the value of the wide row, would be larger than the cap.
 func TestOneWideRowThatManyFactsMatch(t *testing.T) {
-	for name, c := range map[string]struct{ table, step string }{
-		"join":   {"latest: {from: dim_events, key: id}", "join: {with: dims, on: {dim: id}, unbounded: true, as: d}"},
-		"lookup": {"latest: {from: dim_events, key: id}", "lookup: {state: dims, key: dim, as: d}"},
-		"static": {"static: {file: {paths: [dims.jsonl]}, decode: json, types: {id: int, x: int, pad: string}, key: id}", "lookup: {state: dims, key: dim, as: d}"},
+	for name, c := range map[string]struct{ table, step, changes string }{
+		"join":   {"latest: {from: dim_events, key: id}", "join: {with: dims, on: {dim: id}, unbounded: true, as: d}", ", changes: new_values"},
+		"lookup": {"latest: {from: dim_events, key: id}", "lookup: {state: dims, key: dim, as: d}", ""},
+		"static": {"static: {file: {paths: [dims.jsonl]}, decode: json, types: {id: int, x: int, pad: string}, key: id}", "lookup: {state: dims, key: dim, as: d}", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := newPipeline(t, `
@@ -74,7 +74,7 @@ streams:
   dim_count: {from: dim_events, steps: [{aggregate: {n: count()}}]}
   joined: {from: facts, steps: [{`+c.step+`}, {set: {x: d.x, pad: d.pad}}]}
 sinks:
-  out: {from: joined, file: {dir: out}, fields: [x, y, pad]}
+  out: {from: joined, file: {dir: out}, fields: [x, y, pad]`+c.changes+`}
 `)
 			const n = 2000
 			p.add("dims.jsonl", 1, func(int) string { return fmt.Sprintf(`{"id":1,"x":2,"pad":%q}`, strings.Repeat("p", 160_000)) })

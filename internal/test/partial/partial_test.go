@@ -85,7 +85,7 @@ func TestARecreatedTopicConcernsOnlyItsReaders(t *testing.T) {
 	s.expect("SELECT total FROM revenue", "537")
 
 	says(t, s.do("migrate", "--rebuild", "revenue,sold", "--from-input", "--internals"), "deleted or recreated")
-	s.expect("SELECT r.total, s.total FROM revenue r, sold s", "30,3")
+	s.expect("SELECT r.total, s.total FROM revenue r, sold s", "90,3") // the only remaining price is loaded first
 	s.expectMarks("revenue,partial")
 }
 

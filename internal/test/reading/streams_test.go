@@ -96,8 +96,12 @@ var streams = []struct{ name, definition, columns, oracle string }{
 		 SELECT id, n FROM (SELECT row_number() OVER (PARTITION BY g ORDER BY n DESC, id) r, id, n FROM t) WHERE r <= 2`,
 	},
 	{
-		"firsts", `{from: t, steps: [{dedup: {by: [g]}}]}`, "g | id n",
+		"firsts", `{from: t, steps: [{dedup: {by: [g], nulls: equal}}]}`, "g | id n",
 		`SELECT g, min(id), n FROM t GROUP BY g`,
+	},
+	{
+		"firsts_and_nulls", `{from: t, steps: [{dedup: {by: [g]}}]}`, "g | id n",
+		`SELECT g, min(id), n FROM t GROUP BY g, iif(g IS NULL, id, NULL)`,
 	},
 	{"threes", `{from: changes, steps: [{window: {count: 3}}, {group_by: [g]}, {aggregate: {rows: count()}, emit: updates}]}`, "", ""},
 	{

@@ -55,7 +55,7 @@ streams:
     steps:
       - filter: n % 2 == 1
       - set:
-          at: timestamp(n % 8 * 3600000)
+          at: timestamp_ms(n % 8 * 3600000)
           half: decimal(n) * decimal("0.5")
 sinks:
   rows: {from: odd, fields: [n, at, half], encode: csv, file: {dir: csv, compression: gzip}}
