@@ -24,7 +24,7 @@ const NewValues = "new_values"
 func changesField() *setting.Field {
 	return &setting.Field{
 		Name: "changes", Kind: setting.Enum, Enum: []string{"upsert", NewValues}, Example: "changes: upsert",
-		Default: "`upsert` by a unique `key`, if the stream can delete rows",
+		Default: "`upsert` by a unique `key`, if the stream can delete rows or has another key",
 		Doc: "How the sink writes an updating stream. `upsert` replaces or deletes the row of each changed `key` " +
 			"in a table or in Redis, and writes keyed records and tombstones to Kafka. `new_values` writes new and " +
 			"changed rows, and drops deletes (YAML only).",

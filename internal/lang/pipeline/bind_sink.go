@@ -20,10 +20,11 @@ import (
 
 // AddWrite adds a node to the plan that writes the rows of e to a sink. It does not modify e.
 func (b *Binder) AddWrite(s *decl.Sink, e *bind.Env) {
-	b.checkDeletes(s, e)
 	e = e.Clone()
 	e.DefineMembers(s.Label(), setting.TextsOf(s.Fields))
-	b.Written.Outputs = append(b.Written.Outputs, b.write(s, e))
+	w := b.write(s, e)
+	b.checkDeletes(s, w)
+	b.Written.Outputs = append(b.Written.Outputs, w)
 }
 
 // write binds a sink's fields and expressions to the rows of e, and returns the node that writes them.

@@ -5,21 +5,25 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/compile/rel"
-	"github.com/tridentd/tridentd/internal/lang/bind"
 	"github.com/tridentd/tridentd/internal/lang/decl"
 	"github.com/tridentd/tridentd/window"
 )
 
 // This file keeps a sink from missing the deletes of its stream.
 
-// checkDeletes handles a sink that gets rows which can be deleted, and whose settings do not say what happens then. If it
-// has a key, it is added to b.needUpserts. Otherwise it is a mistake.
-func (b *Binder) checkDeletes(s *decl.Sink, e *bind.Env) {
-	if s.Connector == "" || s.SettlesDeletes() || !b.canDelete(e.Node, s) {
+// checkDeletes handles a sink whose settings do not say what happens if a row is deleted or gets another key. If that can
+// happen, a sink with a key is added to b.needUpserts, and one without is a mistake.
+func (b *Binder) checkDeletes(s *decl.Sink, w *rel.Write) {
+	if s.Connector == "" || s.SettlesDeletes() {
 		return
 	}
-	if s.HasUpsertKey() {
+	deletes := b.canDelete(w.From, s)
+	if s.HasUpsertKey() && (deletes || b.isOtherKey(w.From, destinationKey(s, w))) {
 		b.needUpserts = append(b.needUpserts, s.Name)
+		return
+	}
+	producers := b.Builder.Of(w.From).Producers
+	if !deletes {
 		return
 	}
 	advice := phrase.Of("%s to write each insert and delete as a row, or %s to write only new and changed rows",
@@ -28,7 +32,7 @@ func (b *Binder) checkDeletes(s *decl.Sink, e *bind.Env) {
 		advice = phrase.Of("add key: to the settings of %s; or %s", s.Connector, advice)
 	}
 	b.Advise(s.At, advice, "%s would miss the deletes of %s, whose rows can leave its stream",
-		s.Label(), ProducerNames(e.Rows().Producers))
+		s.Label(), ProducerNames(producers))
 }
 
 // canDelete reports whether a row on its way from a node to a sink can be retracted without a replacement, other than by
@@ -39,7 +43,9 @@ func (b *Binder) canDelete(n rel.Node, to *decl.Sink) bool {
 	}
 	switch n := n.(type) {
 	case *rel.Filter:
-		return !b.testsOnlyKey(n) || b.canDelete(n.From, to)
+		return !b.keyDecides(n.From, inputsOf(n.Condition)) || b.canDelete(n.From, to)
+	case *rel.TableLookup:
+		return n.Inner && !b.keyDecides(n.From, inputsOf(n.Key)) || b.canDelete(n.From, to)
 	case *rel.Unnest:
 		return true
 	case rel.RowStep:
@@ -50,18 +56,22 @@ func (b *Binder) canDelete(n rel.Node, to *decl.Sink) bool {
 	return true
 }
 
-// testsOnlyKey reports whether a filter decides alike for all versions of a row.
-func (b *Binder) testsOnlyKey(f *rel.Filter) bool {
-	rows := b.Builder.Of(f.From)
-	canChange := func(c rel.ColumnID) bool { return !slices.Contains(rows.Key, c) }
-	return rows.Unique && f.Condition.Deterministic() && !slices.ContainsFunc(f.Condition.Columns(), canChange)
+// keyDecides reports whether the columns belong to the key of a node's rows, so that a test of them has the same result for
+// all versions of a row.
+func (b *Binder) keyDecides(n rel.Node, columns []rel.ColumnID) bool {
+	rows := b.Builder.Of(n)
+	return rows.Unique && containsAll(rows.Key, columns)
 }
 
 // operatorDeletes is canDelete for an operator whose results are updating.
 func (b *Binder) operatorDeletes(op rel.Operator, to *decl.Sink) bool {
 	inputs := op.Base().Inputs
 	if rel.Forwards(op) {
-		return slices.ContainsFunc(inputs, func(in *rel.Input) bool { return b.canDelete(in.From, to) })
+		lookup, isLookup := op.(*rel.StateLookup)
+		filters := isLookup && !lookup.Outer[0]
+		return slices.ContainsFunc(inputs, func(in *rel.Input) bool {
+			return b.canDelete(in.From, to) || filters && b.Builder.Of(in.From).Updating() && !b.keyDecides(in.From, in.Key)
+		})
 	}
 	if b.Builder.Retracted(op) {
 		// A total always has its row. A sink with a key must upsert nevertheless, to get that row when the input is empty.

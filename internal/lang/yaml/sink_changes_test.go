@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
 	"github.com/tridentd/tridentd/internal/lang/pipeline"
@@ -268,7 +269,21 @@ func TestAKeyImpliesUpsertsIfTheStreamCanDeleteRows(t *testing.T) {
 		{"counts", "{filter: n < 3}", true},
 		{"counts", "{filter: n < 3}, {repartition: global}", true},
 		{"counts", "{filter: n < 3}, {to_events: new_values}", false},
-		{"table", "{keep: [k, n]}", false},
+		{"counts", "{set: {k: string(n)}}", false},
+		{"table", "{keep: [k, n]}", true},
+		{"table", "{set: {k: string(id)}}", false},
+		{"table", "{set: {k: string(id + n)}}", true},
+		{"table", "{set: {k: \"'all'\"}}", true},
+		{"by_k", "{keep: [k, n]}", false},
+		{"by_k", "{repartition: global}", false},
+		{"table", "{repartition: global}", true},
+		{"by_k", "{lookup: {state: table, key: n, as: t}}", false},
+		{"by_k", "{lookup: {state: table, key: n, as: t}}, {set: {k: t.k}}", true},
+		{"by_k", "{lookup: {state: table, key: n, as: t, kind: inner}}", true},
+		{"by_both", "{keep: [k, n]}", true},
+		{"s", "{dedup: {by: [k], keep: last}}", false},
+		{"s", "{dedup: {by: [id], keep: last}}", true},
+		{"s", "{dedup: {by: [id]}}", false},
 		{"table", counts, true},
 		{"table", "{aggregate: {n: count(), k: max(k)}}", true},
 		{"removing", "{keep: [k, n]}", true},
@@ -281,6 +296,8 @@ sources:
   s: {file: {paths: [in]}, decode: json, types: {id: int, k: string, n: int, at: timestamp}, time: {field: at, lateness: 1h}}
 states:
   table: {latest: {from: s, key: id}}
+  by_k: {latest: {from: s, key: k}}
+  by_both: {latest: {from: s, key: [k, id]}}
   removing: {latest: {from: s, key: id, remove: n == 0}}
   by_record_key: {latest: {from: s, key: string(_key)}}
 streams:
@@ -304,6 +321,45 @@ sinks:
 		}
 		if text("") != text(stated) {
 			t.Errorf("from %s, %s: the default is not %s", c.from, c.steps, stated)
+		}
+	}
+}
+
+func TestARowThatGetsAnotherKeyLeavesTheOldOne(t *testing.T) {
+	for sink, want := range map[string][]string{
+		"sqlite: {path: x.db, table: t, columns: [name, id], key: name}": {
+			`={"name":"bob","id":1}`, `={"name":"cy","id":1} {"name":"bob"}=`,
+		},
+		"fields: [id], kafka: {topic: t, key: name}":               {`bob={"id":1}`, `bob= cy={"id":1}`},
+		"fields: [id], kafka: {topic: t, key: id, topic_by: name}": {`1={"id":1}`, `1= 1={"id":1}`},
+	} {
+		p, err := Parse("p.yaml", fmt.Appendf(nil, `pipeline: p
+connections: {kafka: {brokers: ["b:9092"]}}
+sources:
+  s: {file: {paths: [in.jsonl]}, decode: json, types: {id: int, name: string}}
+states:
+  users: {latest: {from: s, key: id}}
+sinks:
+  out: {from: users, %s}
+`, sink), pipeline.Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		pl, err := p.Plan()
+		if err != nil {
+			t.Fatal(err)
+		}
+		r := enginetest.Run(t, engine.Wrap(pl),
+			enginetest.Input{"s": {`{"id":1,"name":"bob"}`}}, enginetest.Input{"s": {`{"id":1,"name":"cy"}`}})
+		for i := range want {
+			var got []string
+			for _, record := range r.Output("out", batch.Txid(i+1)) {
+				got = append(got, string(record.Key)+"="+string(record.Value))
+			}
+			slices.Sort(got)
+			if strings.Join(got, " ") != want[i] {
+				t.Errorf("%s, batch %d: got %q, want %q", sink, i+1, got, want[i])
+			}
 		}
 	}
 }
