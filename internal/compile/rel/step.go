@@ -250,6 +250,9 @@ type Write struct {
 	Headers          []Header     `json:",omitempty"`
 
 	FolderTime ColumnID `json:",omitempty"` // the time that selects a row's directory; 0 if the sink has none
+
+	// TakesEmptyTotal makes the sink get the row of a total that has no input rows. No stored row depends on it.
+	TakesEmptyTotal bool `json:"-"`
 }
 
 // KeyField computes one field of a record's key.

@@ -146,16 +146,19 @@ func (s *Step) Recomputes() bool {
 	return slices.ContainsFunc(s.Next, (*Step).Recomputes)
 }
 
-// Retracts reports whether the step leads to an operator that takes its rows back when they are replaced, or to a reader,
-// who sees only current rows.
-func (s *Step) Retracts() bool {
+// TakesEmptyTotal reports whether the step gets the row of a total without input rows. It does if it leads to an operator
+// that takes its rows back when they are replaced, to a reader, who sees only current rows, or to a sink that asks for it.
+func (s *Step) TakesEmptyTotal() bool {
+	write, writes := s.Node.(*rel.Write)
 	switch _, answers := s.Node.(*rel.Answer); {
+	case writes:
+		return write.TakesEmptyTotal
 	case s.To == nil:
-		return answers || slices.ContainsFunc(s.Next, (*Step).Retracts)
+		return answers || slices.ContainsFunc(s.Next, (*Step).TakesEmptyTotal)
 	case s.To.Retracted || !s.Rows.Updating():
 		return s.Rows.Updating()
 	}
-	return s.To.Next != nil && slices.ContainsFunc(s.To.Next.Steps, (*Step).Retracts) // it forwards the rows
+	return s.To.Next != nil && slices.ContainsFunc(s.To.Next.Steps, (*Step).TakesEmptyTotal) // it forwards the rows
 }
 
 // AfterTotal reports whether the stage reads an aggregate that always has one row.

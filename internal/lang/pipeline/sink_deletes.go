@@ -24,6 +24,8 @@ func (b *Binder) checkDeletes(s *decl.Sink, w *rel.Write) {
 	}
 	producers := b.Builder.Of(w.From).Producers
 	if !deletes {
+		// Without this row, the sink's reader would keep the last total after all input has been retracted.
+		w.TakesEmptyTotal = slices.ContainsFunc(producers, b.Builder.Retracted)
 		return
 	}
 	advice := phrase.Of("%s to write each insert and delete as a row, or %s to write only new and changed rows",

@@ -32,17 +32,20 @@ func wantOutput(t *testing.T, r *enginetest.Result, sink string, byTxid ...strin
 	}
 }
 
-func TestOnlyConsumersThatRetractGetATotalWithoutRows(t *testing.T) {
+func TestWhichConsumersGetATotalWithoutRows(t *testing.T) {
 	const total = "{filter: n > 1}, {aggregate: {id: count_if(n > 5), x: sum(n > 5 ? n : nil)}}"
 	build := parsed(t, plainHead+`
 streams:
   current: {from: table, steps: [`+total+`]}
   ever: {from: plain, steps: [`+total+`]}
   currently: {from: current, steps: [{repartition: global}, {set: {y: '0'}}, `+countRows+`]}
+  moved: {from: current, steps: [{repartition: global}, {set: {x: x ?? 0}}]}
   always: {from: ever, steps: [{set: {y: '0'}}, `+countRows+`]}
 sinks:
-  a: {from: current, file: {dir: a}, fields: [id]}
+  a: {from: current, changes: new_values, file: {dir: a}, fields: [id]}
   b: {from: ever, file: {dir: b}, fields: [id]}
+  c: {from: current, file: {dir: c}, fields: [x]}
+  d: {from: moved, file: {dir: d}, fields: [x]}
 `)
 	r := enginetest.Run(t, build(),
 		plain(plainRecord("a", 1)), plain(plainRecord("a", 2)), plain(plainRecord("a", 7)), plain(plainRecord("a", -1)), plain(plainRecord("b", 0)))
@@ -50,6 +53,8 @@ sinks:
 	wantCounted(t, r, "always", "[0,null,0]", "[0,null,0]", "[1,7,0]", "[1,7,0]", "[1,7,0]")
 	wantOutput(t, r, "a", "", `{"id":0}`, `{"id":1}`, "", "")
 	wantOutput(t, r, "b", "", `{"id":0}`, `{"id":1}`, "", "")
+	wantOutput(t, r, "c", `{"x":null}`, `{"x":null}`, `{"x":7}`, `{"x":null}`, "")
+	wantOutput(t, r, "d", `{"x":0}`, `{"x":0}`, `{"x":7}`, `{"x":0}`, "")
 }
 
 // Release 7c4376b5 had no such row, so this pipeline ran with it.

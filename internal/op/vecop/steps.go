@@ -28,7 +28,7 @@ func (t *task) newBranches(steps []*stages.Step, f *frame) (all []branch) {
 	for _, s := range steps {
 		switch {
 		case t.needs != nil && !t.needs(s):
-		case t.stage.AfterTotal() && !s.Retracts():
+		case t.stage.AfterTotal() && !s.TakesEmptyTotal():
 			all = append(all, append(branch{skipVacant{t}}, t.newBranch(s, f)...))
 		default:
 			all = append(all, slices.Concat(t.guardUpdates(s, f, len(steps)), t.guardUnfit(s, f), t.newBranch(s, f)))
