@@ -204,6 +204,9 @@ func (t *task) stopAt(r *rejection, unnamed string, at plan.Origin) error {
 	if own := r.err; batch.RemedyOf(own) != "" {
 		remedy = phrase.Func(func(s phrase.Speller) string { return s.RemedyOf(own) })
 	}
+	if r.remedy != nil {
+		remedy = r.remedy
+	}
 	err := phrase.NewError(batch.Permanent, t.stopCode(), r.step, phrase.Errorf("%s", cause), remedy)
 	return err.At(at.Partition, at.Offset)
 }

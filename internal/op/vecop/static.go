@@ -158,6 +158,6 @@ func keyTypeWarning(table string, key value.Value, stored string) plan.Warning {
 	return plan.Warning{
 		Subject: "lookup in " + table,
 		Text:    fmt.Sprintf("the key %.80s is a %s and finds no row, because the table's keys are %ss", key, keyTypeOf(key), stored),
-		Remedy:  "declare the same type for both under types, or convert the key with string() or int()",
+		Remedy:  remedyKeyTypes,
 	}
 }

@@ -63,6 +63,7 @@ func (s *tableLookupStep) run(sel []int32) []int32 {
 			s.hits[r] = n
 		}
 	}
+	sel = s.rejectMistyped(sel)
 	s.checkMiss(sel)
 	for i, from := range s.from {
 		s.into[i].Gather(s.table.Columns[from], s.hits)
