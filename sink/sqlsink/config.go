@@ -51,9 +51,16 @@ type Config struct {
 	Deletes bool
 	// Upsert declares that the table mirrors an updating stream: a batch has at most one record for each key, in no
 	// particular order. Deletions are then applied first. If the table treats "A" and "a" as the same key, they are
-	// still two rows of the stream: deleting "a" leaves "A" alone, and "a" waits in the table tridentd_keys while "A"
-	// exists.
+	// still two rows of the stream: deleting "a" leaves "A" alone, and "a" is refused while "A" exists.
 	Upsert bool
+	// AllowEqualKeys lets such a row wait in the table tridentd_keys until the other is deleted.
+	AllowEqualKeys bool
+	// IgnoreOtherSinks lets the sink share its table with another whose keys it cannot match. A deletion by either can then
+	// remove a row that the other still has. Otherwise a claim fails.
+	IgnoreOtherSinks bool
+	// IgnoreHiddenRows lets a refill or a change of keys leave the rows that row-level security hides. Otherwise they fail
+	// if it can hide any.
+	IgnoreHiddenRows bool
 	// Divided declares that the slots of a cluster write to the table concurrently. A claim then fails if the table has a
 	// constraint across rows other than Key, a trigger or a rule.
 	Divided bool
@@ -76,6 +83,14 @@ type FieldType = sqldb.FieldType
 
 func configError(remedy, format string, args ...any) *batch.Error {
 	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "sql sink", fmt.Errorf(format, args...), remedy)
+}
+
+// enabling says how to turn on a setting, which is an option in a file and a method in Go.
+func (c *Config) enabling(option, method string) string {
+	if c.fromGo {
+		return "call " + method
+	}
+	return "set the option " + option + " to true"
 }
 
 // Describe names the table and its columns in one line, without the address or credentials.

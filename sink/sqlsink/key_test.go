@@ -25,7 +25,10 @@ func (p place) opened(t *testing.T, edit func(*Config)) *Sink {
 
 func (p place) mirror(t *testing.T) *Sink {
 	t.Helper()
-	s := p.opened(t, func(c *Config) { c.Upsert = true })
+	s := p.opened(t, func(c *Config) {
+		c.Upsert = true
+		c.AllowEqualKeys = true
+	})
 	_, err := s.Claim(t.Context(), 1)
 	must(t, err)
 	return s

@@ -7,8 +7,6 @@ import (
 	"fmt"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/logging"
-	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 )
 
@@ -120,10 +118,10 @@ func (s *Sink) deletions() string {
 
 const remedyShowAll = "give that user a policy FOR SELECT USING (true), and exempt it from restrictive ones"
 
-// warnOfHiddenRows warns if the policies can hide rows that a refill or a rekey should delete. Neither knows whether there
-// are any, so an error would also stop a sink whose rows are all visible.
-func (s *Sink) warnOfHiddenRows(ctx context.Context, tx *transaction, rows string) error {
-	if !s.shape.layout.secured {
+// checkNoneHidden fails if the policies can hide rows that a refill or a rekey should delete. Neither can know whether there
+// are any, and they may be another tenant's, so the user decides. rows describes them.
+func (s *Sink) checkNoneHidden(ctx context.Context, tx *transaction, rows string) error {
+	if !s.shape.layout.secured || s.cfg.IgnoreHiddenRows {
 		return nil
 	}
 	ctx, cancel := s.limit(ctx)
@@ -132,12 +130,9 @@ func (s *Sink) warnOfHiddenRows(ctx context.Context, tx *transaction, rows strin
 	if err != nil || !found.active || found.selects == allRows {
 		return err
 	}
-	logging.Warn(s.cfg.Logger, logging.Warning{
-		Subject: "table " + s.cfg.Table + ", hidden rows",
-		Text:    rows + " remain if row-level security hides them from user " + found.user,
-		Remedy:  phrase.Plain("have an administrator delete any such rows; then " + remedyShowAll),
-	})
-	return nil
+	cause := fmt.Sprintf("%s would remain in table %s if row-level security hides them from user %s", rows, s.cfg.Table, found.user)
+	return s.policyError(found, cause, remedyShowAll+"; or, if the hidden rows are not the pipeline's, "+
+		s.cfg.enabling("ignore_hidden_rows", "IgnoreHiddenRows"))
 }
 
 // checkDeletedRecords is checkDeleted for Statements.Remove, and takes its parameters.

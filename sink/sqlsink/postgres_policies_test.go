@@ -4,12 +4,10 @@ package sqlsink
 
 import (
 	"net/url"
-	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/logging"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/sink"
@@ -141,29 +139,35 @@ func TestPoliciesCannotSwallowTheDeletionsOfARefill(t *testing.T) {
 	p.expect(t, "SELECT count(*) FROM t", "0")
 }
 
-func TestARefillAndARekeyWarnOfHiddenRows(t *testing.T) {
+func TestARefillAndARekeyStopIfRowsCanBeHidden(t *testing.T) {
 	t.Parallel()
-	for condition, want := range map[string]int{"true": 0, "v > 0": 1} {
+	for _, ignores := range []bool{false, true} {
 		p := server(t)
 		p.exec(t, "CREATE TABLE t (k timestamp PRIMARY KEY, v bigint); INSERT INTO t VALUES ('2026-01-01 01:00', 0);"+secure+
-			"CREATE POLICY few ON t USING ("+condition+")")
+			"CREATE POLICY few ON t USING (v > 0); CREATE POLICY d ON t FOR DELETE USING (true)")
 		_, user := p.newWriter(t)
 		s := user.mirror(t)
-		warnings := 0
-		s.cfg.Logger = logging.Attach(s.cfg.Logger, func(logging.Warning) { warnings++ })
-		check := func(step string) {
-			p.expect(t, "SELECT count(*) FROM t WHERE v = 0", strconv.Itoa(want))
-			if warnings != want {
-				t.Errorf("%s under the policy %s: %d warnings, want %d", step, condition, warnings, want)
-			}
-			warnings = 0
+		refill := func() error {
+			return s.Refill(t.Context(), sink.Refill{Progress: s.progress, Keep: sink.NoTimestamp, Rows: func(func(*sink.Record, error) bool) {}})
+		}
+		if remedy := deniedByPolicy(t, s, refill()); !strings.Contains(remedy, "ignore_hidden_rows") {
+			t.Errorf("the remedy is: %s", remedy)
 		}
 		abilities{s}.Rekey(sinkport.Form{Zone: "Europe/Paris", Types: map[string]sinkport.Type{"k": {Postgres: "timestamptz"}}}, 1)
-		deliver(t, s, output(1, `{"k":"2026-01-01T00:00:00Z","v":1}`))
-		check("a rekey")
-		empty := sink.Refill{Progress: s.progress, Keep: sink.NoTimestamp, Rows: func(func(*sink.Record, error) bool) {}}
-		must(t, s.Refill(t.Context(), empty))
-		check("a refill")
+		out := output(1, `{"k":"2026-01-01T00:00:00Z","v":1}`)
+		deniedByPolicy(t, s, s.Prepare(t.Context(), out))
+
+		left := "0"
+		if ignores {
+			s.cfg.IgnoreHiddenRows = true
+			left = "1"
+		} else {
+			p.exec(t, "CREATE POLICY s ON t FOR SELECT USING (true)")
+		}
+		deliver(t, s, out)
+		p.expect(t, "SELECT count(*) FROM t WHERE v = 0", left)
+		must(t, refill())
+		p.expect(t, "SELECT count(*) FROM t", left)
 	}
 }
 

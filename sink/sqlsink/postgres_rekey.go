@@ -93,7 +93,7 @@ func (m *member) deleteFormerKeys(ctx context.Context, tx *transaction, peers []
 	if err := m.keyChunks(all, remove); err != nil {
 		return err
 	}
-	if err := m.warnOfHiddenRows(ctx, tx, "rows with the keys from before the migration"); err != nil {
+	if err := m.checkNoneHidden(ctx, tx, "rows with the keys from before the migration"); err != nil {
 		return err
 	}
 	return tx.exec(ctx, drop)

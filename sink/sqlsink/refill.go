@@ -143,7 +143,7 @@ func (s *Sink) refill(ctx context.Context, tx *transaction, r sink.Refill, hooks
 	if err := s.checkDeleted(ctx, tx, gone, args...); err != nil {
 		return err
 	}
-	if err := s.warnOfHiddenRows(ctx, tx, "rows that the state does not have"); err != nil {
+	if err := s.checkNoneHidden(ctx, tx, "rows that the state does not have"); err != nil {
 		return err
 	}
 	if err := f.retry(ctx); err != nil {

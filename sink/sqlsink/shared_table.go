@@ -87,13 +87,12 @@ func (s *Sink) sharesRowsWith(o *Sink) bool {
 	return s.hasRowsOf(o) && (s.cfg.deletes() || o.cfg.deletes()) && s.cfg.Dialect == nil
 }
 
-// meetEarlier makes the sink share a transaction with the earlier sinks that write the same rows. It warns if one of
-// them could still delete a row that the other has.
-func (s *Sink) meetEarlier() {
+// meetEarlier makes the sink share a transaction with the earlier sinks that write the same rows. It fails if their
+// keys cannot be matched, and warns if one of them could delete a row of the other for any other reason.
+func (s *Sink) meetEarlier() error {
 	if s.met {
-		return
+		return nil
 	}
-	s.met = true
 	for _, other := range s.earlier {
 		id := other.identity.Load()
 		if id == nil || *id != s.shape.identity || !s.hasDatabaseOf(other) {
@@ -102,6 +101,12 @@ func (s *Sink) meetEarlier() {
 		if s.sharesRowsWith(other) {
 			s.join(other)
 		}
+		if s.cfg.IgnoreOtherSinks || other.cfg.IgnoreOtherSinks {
+			continue
+		}
+		if err := s.checkKeysMatch(other); err != nil {
+			return err
+		}
 		deletesColumns := (s.cfg.deletes() || other.cfg.deletes()) && !sameNames(s.cfg.Columns, other.cfg.Columns)
 		if remedy := s.remedyForSharing(other); remedy != "" && (deletesColumns || s.cfg.Upsert || other.cfg.Upsert) {
 			s.cfg.Logger.Warn("two sinks write one table, and cannot keep a row that one deletes and the other still has",
@@ -109,6 +114,8 @@ func (s *Sink) meetEarlier() {
 				"remedy", "unless they always have the same keys, or never share one, "+remedy)
 		}
 	}
+	s.met = true
+	return nil
 }
 
 // join lets two sinks share a transaction, together with the others of their connections, if their sessions are alike.
@@ -127,26 +134,44 @@ func (s *Sink) join(other *Sink) {
 	s.connection = other.connection
 }
 
+// mirrorsRowsOf reports whether two sinks upsert to one table by the same key, and delete only what their streams delete.
+func (s *Sink) mirrorsRowsOf(other *Sink) bool {
+	mirrors := func(c *Config) bool { return c.Upsert && !c.Deletes && c.Dialect == nil }
+	return mirrors(&s.cfg) && mirrors(&other.cfg) && s.hasRowsOf(other)
+}
+
 // remedyForSharing says how to change two sinks of one table so that a row stays until both have deleted it. It returns
 // "" if that is already the case.
 func (s *Sink) remedyForSharing(other *Sink) string {
-	mirrors := func(c *Config) bool { return c.Upsert && !c.Deletes && c.Dialect == nil }
-	if !mirrors(&s.cfg) || !mirrors(&other.cfg) || !s.hasRowsOf(other) {
+	if !s.mirrorsRowsOf(other) {
 		return "join them in one sink"
 	}
 	if s.address() != other.address() {
 		return "give them the same url"
 	}
+	return ""
+}
+
+// checkKeysMatch fails if two sinks share rows, and the table can take keys of theirs for equal that the runtime takes for
+// different. A deletion by one would then remove a row that the other still has.
+func (s *Sink) checkKeysMatch(other *Sink) error {
+	if !s.mirrorsRowsOf(other) {
+		return nil
+	}
+	const cause = "sinks %s and %s write table %s, and one could delete a row that the other still has, because %s"
+	ignore := s.cfg.enabling("ignore_other_sinks", "IgnoreOtherSinks") + " on one of them"
 	for _, i := range s.shape.key {
 		name := s.cfg.Columns[i]
 		if s.shape.columns[i].Folds {
-			return "make sure that both spell each " + name + " alike"
+			return configError("if both spell each "+name+" alike, or they never share a key, "+ignore+"; otherwise join them in one sink",
+				cause, other.cfg.Sink, s.cfg.Sink, s.cfg.Table, "column "+name+" takes different spellings for equal")
 		}
 		if !s.matchesValues(s.shape.columns[i], s.cfg.Types[name], other.cfg.Types[name]) {
-			return "give " + name + " the same type in both"
+			return configError("give "+name+" the same type in both; or, if they never share a key, "+ignore,
+				cause, other.cfg.Sink, s.cfg.Sink, s.cfg.Table, "they have different types for "+name)
 		}
 	}
-	return ""
+	return nil
 }
 
 // matchesValues reports whether the runtime can match values of type a with the values of type b that column c stores

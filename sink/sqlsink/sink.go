@@ -231,10 +231,12 @@ func (s *Sink) claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 	if err != nil {
 		return sink.Progress{}, s.failure("claim", err)
 	}
+	s.shape = shape
+	if err := s.meetEarlier(); err != nil {
+		return sink.Progress{}, err
+	}
 	s.claimed = true
 	s.progress = p
-	s.shape = shape
-	s.meetEarlier()
 	return p, nil
 }
 

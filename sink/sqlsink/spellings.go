@@ -13,9 +13,9 @@ import (
 
 // A table can treat different keys as equal, such as two spellings of a UUID or two times within a microsecond. In a
 // mirror's stream or in a state they are still different rows. The spelling whose row is in the table is called the
-// holder of the key, and only its records may change or delete that row. In a mirror, a row with another spelling waits
-// until the holder is deleted. The table is therefore correct whenever the stream has only one of the spellings,
-// regardless of batch boundaries. In a state, a row with another spelling is refused.
+// holder of the key, and only its records may change or delete that row. A row with another spelling is refused. In a
+// mirror with Config.AllowEqualKeys, it waits until the holder is deleted instead. The table is then correct whenever the
+// stream has only one of the spellings, regardless of batch boundaries.
 //
 // Most columns do not store the spelling, so the keyLog does. A key is called regular if it has the same form as the
 // first key that the sink wrote, and the log omits regular holders. As long as all keys are regular and no column
@@ -219,18 +219,25 @@ func (s *search) resume(deletion *row, spelling, record string) *row {
 
 const oneSpelling = "give each key one spelling in the pipeline, and times at most the column's precision"
 
-// keepOut handles a row whose key is held by another spelling. The row waits if the sink is a mirror and can write
-// keysTable, and is refused otherwise.
+// keepOut handles a row whose key is held by another spelling. The row waits if the sink is a mirror that allows that
+// and can write keysTable, and is refused otherwise.
 func (s *search) keepOut(k *sharedKey, r *row) {
 	r.out = true
-	if s.cfg.Upsert && s.keys.usable {
+	if s.cfg.Upsert && s.cfg.AllowEqualKeys && s.keys.usable {
 		k.waits = append(k.waits, r)
 		return
 	}
 	delete(k.entries, r.spelling)
 	remedy := oneSpelling
 	if s.cfg.Upsert {
-		remedy += "; for the row to wait until the other is deleted, " + s.keys.remedy()
+		var steps []string
+		if !s.cfg.AllowEqualKeys {
+			steps = append(steps, s.cfg.enabling("allow_equal_keys", "AllowEqualKeys"))
+		}
+		if !s.keys.usable {
+			steps = append(steps, s.keys.remedy())
+		}
+		remedy += "; for the row to wait until the other is deleted, " + strings.Join(steps, ", and ")
 	}
 	s.refuse(r, "key "+strings.Join(s.cfg.Key, ", ")+": the row would replace another one with a different key, which table "+
 		s.cfg.Table+" takes for equal; "+remedy)

@@ -71,7 +71,12 @@ func TestRespelledKeyWaitsForTheDeletion(t *testing.T) {
 	s := p.opened(t, func(c *Config) { c.Upsert, c.Logger = true, hclog.New(&hclog.LoggerOptions{Output: &log}) })
 	_, err := s.Claim(t.Context(), 1)
 	must(t, err)
-	screen(t, s, `{"k":"a","v":1}`)
+	screen(t, s, `{"k":"A","v":1}`)
+	expectRefusals(t, s, offer{`{"k":"a","v":1}`, ""}, offer{"delete A", ""})
+	if cause := screen(t, s, `{"k":"A","v":2}`)[0]; !strings.Contains(cause, "set the option allow_equal_keys to true") {
+		t.Fatalf("the second spelling is refused with %q", cause)
+	}
+	s.cfg.AllowEqualKeys = true
 	expectRefusals(t, s, offer{`{"k":"A","v":-1}`, "column v: "})
 	expectRefusals(t, s, offer{`{"k":"A","v":2}`, ""})
 	if text := checked(t, s.cfg); !strings.Contains(log.String(), "the row waits") || !strings.Contains(text, "wait in tridentd_keys: 1") {

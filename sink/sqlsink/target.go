@@ -98,6 +98,18 @@ func (t Target[T]) Remove(f func(T) bool) Target[T] { t.remove = f; return t }
 // it, the run stops with those statements. It never changes a column's type or removes anything.
 func (t Target[T]) CreateTable() Target[T] { t.cfg.Create = true; return t }
 
+// AllowEqualKeys applies if the table takes two keys of an upserting sink for equal, such as "a" and "A". The second row
+// then waits until the first is deleted, and the table lacks it meanwhile. By default it is a bad record.
+func (t Target[T]) AllowEqualKeys() Target[T] { t.cfg.AllowEqualKeys = true; return t }
+
+// IgnoreOtherSinks lets the sink share its table with one whose key has another type, or by a key that ignores case. A
+// deletion by either can then remove a row that the other still has. By default the run stops.
+func (t Target[T]) IgnoreOtherSinks() Target[T] { t.cfg.IgnoreOtherSinks = true; return t }
+
+// IgnoreHiddenRows lets a reset of the sink leave the rows that row-level security hides from its user. By default the
+// reset fails if the policies can hide any.
+func (t Target[T]) IgnoreHiddenRows() Target[T] { t.cfg.IgnoreHiddenRows = true; return t }
+
 // PasswordFile sets the file with the PostgreSQL password, which is reread for each connection. A relative path is
 // resolved as for [SQLite].
 func (t Target[T]) PasswordFile(path string) Target[T] { t.cfg.PasswordFile = path; return t }

@@ -60,6 +60,10 @@ func (s Store) PasswordFile(path string) Store { s.cfg.PasswordFile = path; retu
 // statements. A missing table is created either way.
 func (s Store) CreateTable() Store { s.cfg.Create = true; return s }
 
+// IgnoreHiddenRows lets a refill leave the rows that row-level security hides from the user, like the option
+// ignore_hidden_rows. By default the refill fails if the policies can hide any.
+func (s Store) IgnoreHiddenRows() Store { s.cfg.IgnoreHiddenRows = true; return s }
+
 // Timeout limits each step that waits for the database. The default is sqlsink.DefaultTimeout.
 func (s Store) Timeout(d time.Duration) Store { s.cfg.Timeout = d; return s }
 

@@ -21,7 +21,7 @@ func init() {
 	connector.Sinks.Register(connector.Entry[connector.Sink]{
 		Name:     "postgres",
 		Doc:      "A PostgreSQL table. Each batch is one transaction.",
-		Settings: append(PostgresConnection(false), tableSinkSettings()...),
+		Settings: append(append(PostgresConnection(false), tableSinkSettings()...), ignoreHiddenRows()),
 		New:      newTableSink,
 	})
 	connector.DeadLetters.Register(connector.Entry[connector.DeadLetterSink]{
@@ -34,7 +34,7 @@ func init() {
 		Name: "postgres",
 		Doc: "Mirrors an aggregate's state to a PostgreSQL table, which always reflects a committed batch. See " +
 			"[states.md](states.md).",
-		Settings: append(PostgresConnection(false), tableStateSettings()...),
+		Settings: append(append(PostgresConnection(false), tableStateSettings()...), ignoreHiddenRows()),
 		New:      newTableState,
 	})
 	builtinTraits["postgres"] = Traits{Replicates: true, Rows: AsColumns, Bytes: true}
@@ -117,6 +117,24 @@ func tableSinkSettings() []connector.Setting {
 			Doc: "Creates a missing table, and adds the columns and the key that an existing one lacks. Without it, " +
 				"the run stops and prints those statements.",
 		},
+		{
+			Name: "allow_equal_keys", Kind: connector.Bool, Default: "false",
+			Doc: "If the table takes two keys for equal, such as `a` and `A`, the second row waits until the first " +
+				"is deleted. Otherwise it is a bad record.",
+		},
+		{
+			Name: "ignore_other_sinks", Kind: connector.Bool, Default: "false",
+			Doc: "Accepts that this sink and another of the same table may delete each other's rows, as when their " +
+				"keys differ in type or ignore case.",
+		},
+	}
+}
+
+func ignoreHiddenRows() connector.Setting {
+	return connector.Setting{
+		Name: "ignore_hidden_rows", Kind: connector.Bool, Default: "false",
+		Doc: "Lets a refill or a change of keys leave the rows that row-level security hides. Otherwise it fails " +
+			"if the policies can hide any.",
 	}
 }
 
@@ -161,6 +179,9 @@ func newTableSink(c connector.Config) (connector.Sink, error) {
 		return nil, err
 	}
 	cfg.Create = c.Get("create_table").Bool
+	cfg.AllowEqualKeys = c.Get("allow_equal_keys").Bool
+	cfg.IgnoreOtherSinks = c.Get("ignore_other_sinks").Bool
+	cfg.IgnoreHiddenRows = ignoresHiddenRows(c)
 	return checkedTableSink(cfg)
 }
 
@@ -233,5 +254,12 @@ func newTableState(c connector.Config) (connector.State, error) {
 	if c.Get("create_table").Bool {
 		s = s.CreateTable()
 	}
+	if ignoresHiddenRows(c) {
+		s = s.IgnoreHiddenRows()
+	}
 	return s.Table(c.Get("table").Text), nil
+}
+
+func ignoresHiddenRows(c connector.Config) bool {
+	return c.Key == "postgres" && c.Get("ignore_hidden_rows").Bool
 }
