@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/expr"
 	"github.com/tridentd/tridentd/internal/lang/setting"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
+	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
 )
 
 // source adds the settings of a table that is read.
@@ -188,6 +189,12 @@ func (s *script) checkKeyless(t *sqlfile.Table, table *option) {
 	}
 }
 
+// hasLocalTime reports whether the event time of a table, read or computed, is a local time of the pipeline's zone.
+func (s *script) hasLocalTime(t *sqlfile.Table) bool {
+	isLocalTime := func(c sqlquery.Column) bool { return c.Name == t.Time && !c.Type.Is(sqlfunc.Timestamptz) }
+	return s.content.Locale.Zone != "" && slices.ContainsFunc(slices.Concat(s.shownColumns(t), t.ComputedColumns), isLocalTime)
+}
+
 // declareColumns tells the declaration which columns its sources and sinks have.
 func (s *script) declareColumns(d *decl.Declaration) {
 	for _, source := range d.Sources {
@@ -197,10 +204,9 @@ func (s *script) declareColumns(d *decl.Declaration) {
 			source.SQLColumns = append(source.SQLColumns, catalog.SQLColumn{
 				Name: c.Name, Type: c.Type, Stored: t.Changes(), Default: t.Defaults[c.Name],
 			})
-			isLocalTime := c.Name == t.Time && !c.Type.Is(sqlfunc.Timestamptz) && s.content.Locale.Zone != ""
-			if isLocalTime && source.Time != nil {
-				source.Time.Zone = s.content.Locale.Location()
-			}
+		}
+		if source.Time != nil && s.hasLocalTime(t) {
+			source.Time.Zone = s.content.Locale.Location()
 		}
 	}
 	for _, t := range d.Tables {

@@ -95,6 +95,18 @@ func TestLocalTimesAreComparedWithTheLocalClock(t *testing.T) {
 	}
 }
 
+func TestComputedLocalTimesAreComparedWithTheLocalClock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j := newJob(t, `SET timezone = 'Asia/Shanghai';
+			CREATE TABLE a (k text, at text, local timestamp GENERATED ALWAYS AS (at::timestamp) STORED)
+			WITH (connector = 'file', paths = 'a.csv', format = 'csv', event_time = 'local', compute_generated = true);
+			CREATE MATERIALIZED VIEW hours AS SELECT window_start, count(*) FROM a, tumble(local, interval '1 hour') GROUP BY 1;`)
+		j.add("a", "x,2000-01-01 08:00:00", "x,2000-01-01 10:00:00")
+		j.run()
+		expect(t, "watermark", j.watermark().Format(time.DateTime), "2000-01-01 08:00:00")
+	})
+}
+
 func TestAnUpgradeCountsTheFutureRowsThatWereRejected(t *testing.T) {
 	for option, want := range map[string]int{"": 1, ", future = '1h'": 0} {
 		synctest.Test(t, func(t *testing.T) {
