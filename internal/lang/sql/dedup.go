@@ -104,15 +104,16 @@ func (s *script) readColumns(t *sqlfile.Table) []string {
 	return algebra.NeededColumns(roots...)[t.Name]
 }
 
-// rejectUnfit adds a step that rejects each record with a value that one of the read columns cannot hold. The queries would
-// find that only after the operator has stored the record's key, and the corrected record would then be a duplicate.
+// rejectUnfit adds a step that rejects each record for which one of the read columns cannot hold its value, or cannot be
+// computed. The queries would find that only after the operator has stored the record's key, and the corrected record
+// would then be a duplicate.
 func (d *dedup) rejectUnfit(b lower.Builder, records lower.Table, read []string) rel.Node {
 	step := &rel.Project{Step: rel.Step{From: records.Node, Label: d.label()}}
-	for _, c := range d.table.Columns {
+	for _, c := range slices.Concat(d.table.Columns, d.table.ComputedColumns) {
 		if !slices.Contains(read, c.Name) || c.Name == d.table.Time { // the source has converted its time
 			continue
 		}
-		if e := sqlquery.Checked(d.table.Relation, c, records.Columns[c.Name].ID); e.Op != scalar.Column {
+		if e := d.valueOf(c, records); e.Op != scalar.Column {
 			step.Exprs = append(step.Exprs, e)
 			step.Into = append(step.Into, b.NewColumn(types.Field{Type: e.Type}))
 		}
@@ -121,6 +122,15 @@ func (d *dedup) rejectUnfit(b lower.Builder, records lower.Table, read []string)
 		return records.Node
 	}
 	return step
+}
+
+// valueOf returns the expression by which the queries get the value of a column from a record.
+func (d *dedup) valueOf(c sqlquery.Column, records lower.Table) *scalar.Expr {
+	decoded := func(column string) algebra.ID { return records.Columns[column].ID }
+	if c.IsGenerated() {
+		return c.Generated.OfRecord(decoded)
+	}
+	return sqlquery.Checked(d.table.Relation, c, decoded(c.Name))
 }
 
 // isRead reports whether a maintained query reads a table.

@@ -107,3 +107,15 @@ func TestGeneratedEventTimesInDeduplicationAndLookups(t *testing.T) {
 	p.selects("TABLE hours", "12,00:02:00,00:01:40")
 	p.exits(0, "replay", "--verify")
 }
+
+func TestADeduplicationForgetsARecordWhoseGeneratedColumnFails(t *testing.T) {
+	t.Parallel()
+	p := newProject(t)
+	p.write("1.csv", "id,units\n1,0\n1,4\n1,5\n2,1\n")
+	p.run(0, `SET on_bad_record = 'skip';
+		CREATE TABLE orders (id int, units int, price int GENERATED ALWAYS AS (100 / units) STORED,
+			unread int GENERATED ALWAYS AS (1 / (units - 1)) STORED)
+		WITH (connector = 'file', paths = '*.csv', format = 'csv', dedup.by = 'id', compute_generated = true);
+		CREATE MATERIALIZED VIEW prices AS SELECT id, price FROM orders`)
+	p.selects("TABLE prices ORDER BY 1", "1,25", "2,100")
+}
