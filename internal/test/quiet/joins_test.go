@@ -117,6 +117,23 @@ func TestRemedyForBadRecordThatIdlenessHasMadeLate(t *testing.T) {
 	})
 }
 
+// The watermark of b has followed that of a, but has not passed the latest record of b.
+func TestARecordWithinTheLatenessOfAnIdleSourceIsNotLostSilently(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := strings.Replace(fileTable("b", "timestamptz", ""), "'0s'", "'3h'", 1)
+		j := newJob(t, fileTable("a", "timestamptz", "")+b+toFiles+hoursOfBoth)
+		j.add("b", "0,1999-12-20T11:30:00Z")
+		j.withSilentB()
+		j.add("b", "2,1999-12-20T09:30:00Z")
+		err := j.try(false)
+		stop, stopped := errors.AsType[*batch.Error](err)
+		if !stopped || stop.Code != batch.CodeBadRecord {
+			t.Fatalf("the run has ended with %v", err)
+		}
+		expectText(t, "remedy", stop.Remedy, "set the table's option idle")
+	})
+}
+
 func TestARecordBeyondTheLatenessOfAnIdleSourceIsRejected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j := newJob(t, twoStreams(hoursOfBoth)).withSilentB()
