@@ -22,6 +22,8 @@ type State struct {
 	// Update appends the new value of a key to dst, for a Fold. old is nil if the key is absent. If keep is false, the
 	// key is removed.
 	Update func(dst, old, delta []byte) (value []byte, keep bool, err error)
+	// Overwrites says that Update ignores old, so a batch reads the old row only if it must retract it.
+	Overwrites bool
 	// Emit says which rows go to Exchange.Next. A Fold has it set if and only if it has a next stage. For a
 	// Process.Output, the operator decides what to emit by it.
 	Emit Emit

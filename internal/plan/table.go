@@ -30,7 +30,7 @@ func EngineStatesOf(table string) []string {
 func Table(name string, schema state.Schema) *Exchange {
 	return &Exchange{Name: name, FormatKey: value.KeyText, Kind: &Fold{
 		Merge: func(dst, _, b []byte) ([]byte, error) { return append(dst, b...), nil },
-		State: &State{Schema: schema, Update: func(dst, _, delta []byte) ([]byte, bool, error) {
+		State: &State{Schema: schema, Overwrites: true, Update: func(dst, _, delta []byte) ([]byte, bool, error) {
 			if delta[0] == TableRemoves {
 				return nil, false, nil
 			}

@@ -533,6 +533,10 @@ func (w *shardWorker) update(ctx context.Context, st *plan.State, key, delta []b
 		out.writes = append(out.writes, state.Write{Op: state.Merge, Key: key, Value: delta})
 		return nil, w.appended(ctx, st, key, len(delta))
 	}
+	retracts := w.sends && w.retractions.stage != nil
+	if st.Overwrites && !retracts {
+		return w.updateFrom(st, key, nil, delta, out)
+	}
 	old, long, err := w.readUnlessLong(ctx, st, w.old.state, out.shard, key, delta)
 	if err != nil {
 		return nil, err
@@ -542,11 +546,16 @@ func (w *shardWorker) update(ctx context.Context, st *plan.State, key, delta []b
 		out.writes = append(out.writes, state.Write{Op: state.Merge, Key: w.mem.copy(key), Value: w.mem.copy(w.tmp)})
 		return nil, w.appended(ctx, st, key, len(delta))
 	}
-	if old != nil && w.sends && w.retractions.stage != nil {
+	if old != nil && retracts {
 		if err := w.retract(key, old); err != nil {
 			return nil, err
 		}
 	}
+	return w.updateFrom(st, key, old, delta, out)
+}
+
+// updateFrom writes the value that a delta makes of an old one, and returns it.
+func (w *shardWorker) updateFrom(st *plan.State, key, old, delta []byte, out *shardOutput) ([]byte, error) {
 	if err := w.pin(key, len(old)+len(delta)); err != nil {
 		return nil, err
 	}
