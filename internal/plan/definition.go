@@ -37,6 +37,9 @@ type Definition struct {
 	// that write rows by key, and that no state could fill. Neither is stored.
 	Complete   []string `json:"-"`
 	KeyedSinks []string `json:"-"`
+	// SinksOfOperators lists the sinks that read each join, ranking or OVER in YAML or Go, if no state of Complete depends
+	// on it. It is not stored.
+	SinksOfOperators map[string][]string `json:"-"`
 	// SinkSources names the sources of each sink in YAML, which its Flow lacks. It is not stored.
 	SinkSources map[string][]string `json:"-"`
 	// IsInferred says that the store has no definition, and that this one is made from its schemas.

@@ -7,7 +7,7 @@ import (
 )
 
 // markComplete sets plan.Definition.Complete and KeyedSinks for a pipeline in YAML or Go. It leaves out the private rows
-// of the operators before a state or a sink, which follow the decision about those.
+// of the operators before a state or a sink. They follow the decision about those, or are among SinksOfOperators.
 func markComplete(d *plan.Definition, p *plan.Plan) {
 	var inputs, upserted []string
 	for _, s := range d.States {
@@ -19,7 +19,7 @@ func markComplete(d *plan.Definition, p *plan.Plan) {
 		if traits := p.SinkTraits[s.Name]; traits.Rows != "" {
 			upserted = append(upserted, traits.Rows)
 		} else if len(traits.TableKey) > 0 {
-			d.KeyedSinks = append(d.KeyedSinks, s.Name)
+			d.KeyedSinks = append(slices.Clip(d.KeyedSinks), s.Name)
 		}
 	}
 	for _, s := range d.States {
@@ -33,4 +33,41 @@ func markComplete(d *plan.Definition, p *plan.Plan) {
 			d.Complete = append(d.Complete, name)
 		}
 	}
+}
+
+// markSinksOfOperators sets plan.Definition.SinksOfOperators. It follows markComplete.
+func markSinksOfOperators(d *plan.Definition, p *plan.Plan) {
+	isDecided := d.Lineage(d.Complete)
+	var operators []string
+	for _, e := range p.Exchanges {
+		if e.Process() == nil {
+			continue
+		}
+		if name := d.Roles.Owner(e.OwnState().Schema.Name); !isDecided[name] && combinesRows(d, e) {
+			operators = append(operators, name)
+		}
+	}
+	if len(operators) == 0 {
+		return
+	}
+	d.SinksOfOperators = map[string][]string{}
+	for _, s := range p.Sinks {
+		isRead := d.Lineage(p.Report.SinkStates[s.Name])
+		for _, name := range operators {
+			if isRead[name] {
+				d.SinksOfOperators[name] = append(d.SinksOfOperators[name], s.Name)
+			}
+		}
+	}
+}
+
+// combinesRows reports whether an operator computes the results of new rows from earlier ones, as a join does. If it
+// begins empty, a sink does not merely lack the earlier results, but gets wrong ones.
+func combinesRows(d *plan.Definition, e *plan.Exchange) bool {
+	own := e.OwnState()
+	switch e.NewOperator().(type) {
+	case plan.Enumerating, plan.Waiting:
+		return own.AsOf == nil // a lookup finds all versions in its table
+	}
+	return d.Roles.Is(own.Schema.Name, plan.RoleJoin)
 }

@@ -43,6 +43,7 @@ func Of(p *plan.Plan) plan.Definition {
 	markPartitionColumns(&d, p)
 	if !p.InSQL {
 		markComplete(&d, p)
+		markSinksOfOperators(&d, p)
 	}
 	cells := cellsOf(p)
 	for i := range d.States {

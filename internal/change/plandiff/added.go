@@ -15,7 +15,15 @@ func mustBeginComplete(was, is *plan.Definition, name string) bool {
 	if id := is.Roles[name]; id.Role == plan.RoleSink && hasSink(was, id.Owner) {
 		return false
 	}
-	return !was.IsInferred && slices.Contains(is.Complete, name)
+	return !was.IsInferred && (slices.Contains(is.Complete, name) || feedsOnlyNewSinks(was, is, name))
+}
+
+// feedsOnlyNewSinks reports whether nothing else would ask about an operator that begins empty. An existing sink after it
+// has a loss, which needs a decision of its own.
+func feedsOnlyNewSinks(was, is *plan.Definition, operator string) bool {
+	sinks := is.SinksOfOperators[operator]
+	exists := func(sink string) bool { return hasSink(was, sink) }
+	return len(sinks) > 0 && !slices.ContainsFunc(sinks, exists)
 }
 
 func hasSink(d *plan.Definition, name string) bool { return flow(d.Flows, plan.SinkFlow(name)) != nil }

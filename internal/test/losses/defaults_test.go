@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kfake"
+
 	"github.com/tridentd/tridentd/daemon"
 	"github.com/tridentd/tridentd/internal/test/aged"
 	"github.com/tridentd/tridentd/txstate"
@@ -102,6 +104,47 @@ func TestANewKeyedSinkWithoutAStateNeedsAnEmptyStart(t *testing.T) {
 	p.text += fmt.Sprintf(totalsSink, "")
 	p.says(p.start(exitStopped), "plan_changed", "sink out")
 	p.expect("the offers", p.offers(), "--start-empty out: history out")
+}
+
+func TestANewKeyedTopicOfAnAggregateNeedsAnEmptyStart(t *testing.T) {
+	t.Parallel()
+	p := withTwoOrders(t, byCustomer)
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "totals"))
+	p.check(err)
+	t.Cleanup(cluster.Close)
+	p.text += fmt.Sprintf("connections: {kafka: {brokers: [%q]}}\n", cluster.ListenAddrs()[0])
+	p.text += "sinks:\n  out: {from: by_customer, kafka: {topic: totals, key: customer}, encode: json}\n"
+	p.says(p.exits(exitUsage, "migrate"), "--start-empty out")
+	p.migrate(0, "--start-empty", "out", "--dry-run")
+
+	p.edit("from: by_customer, kafka", "from: orders, kafka")
+	p.migrate(0, "--dry-run")
+}
+
+func TestANewOperatorBeforeANewSinkIsFilled(t *testing.T) {
+	t.Parallel()
+	const totals = "{group_by: [customer]}, {aggregate: {total: sum(amount)}}"
+	for state, c := range map[string]struct{ steps, changes, field, want string }{
+		"added.join": {
+			steps:   "{filter: amount == 3}, {join: {with: large, kind: left, on: {customer: customer}, unbounded: true, as: l}}",
+			changes: ", changes: {op: op}", field: "l.total", want: "500",
+		},
+		"added.over": {steps: "{over: {per: [customer], set: {total: sum(amount)}}}", field: "total", want: "503"},
+	} {
+		t.Run(state, func(t *testing.T) {
+			t.Parallel()
+			p := withTwoOrders(t, "  large: {from: orders, steps: [{filter: amount > 10}, "+totals+"]}\n")
+			p.text += "  added: {from: orders, steps: [" + c.steps + "]}\n" +
+				"sinks:\n  out: {from: added, file: {dir: out}, encode: json" + c.changes + "}\n"
+			p.says(p.start(exitStopped), "plan_changed", "--backfill "+state)
+			p.migrate(0, "--backfill", state)
+			p.send("orders", order("ann", 3, "01", "09:02"), order("cy", 4, "01", "09:10"))
+			p.run()
+			if got := p.delivered(c.field); !slices.Contains(got, c.want) {
+				t.Errorf("the sink has %q, and lacks %s", got, c.want)
+			}
+		})
+	}
 }
 
 func TestANewStateThatWouldShowADeletedKeyNeedsADecision(t *testing.T) {

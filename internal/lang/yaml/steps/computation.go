@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/lang/decl"
 	"github.com/tridentd/tridentd/internal/lang/pipeline"
+	"github.com/tridentd/tridentd/internal/lang/setting"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -105,8 +106,18 @@ func (c *typeChecker) Define(d *plan.Definition) {
 		for _, from := range s.From {
 			d.SinkSources[s.Name] = append(d.SinkSources[s.Name], plan.SourcesOf(c.m.waysOf(from.Text))...)
 		}
+		if c.updatesKeyedTopic(s) {
+			d.KeyedSinks = append(d.KeyedSinks, s.Name)
+		}
 	}
 	c.defineStates(d)
+}
+
+// updatesKeyedTopic reports whether a sink writes the new values of an updating stream to a topic by key. Its readers take
+// the last record of each key for the current row.
+func (c *typeChecker) updatesKeyedTopic(s *decl.Sink) bool {
+	isUpdating := func(from *setting.Node) bool { return len(c.producers[from.Text]) > 0 }
+	return s.HasUpsertKey() && !s.Table && s.Changes == nil && slices.ContainsFunc(s.From, isUpdating)
 }
 
 // spellMigration returns the declaration of a migration, in one line.
