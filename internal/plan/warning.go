@@ -35,6 +35,8 @@ type Fields struct {
 	JSON []string
 	// AnyCase is set if the decoder matches those names case-insensitively.
 	AnyCase bool
+	// Defaulted holds the fields, of JSON or Columns, that take the DEFAULT of their column instead of null.
+	Defaulted []string
 	// Hidden lists the record properties whose names hide fields of the data.
 	Hidden []HiddenField
 

@@ -146,10 +146,15 @@ func parseTime(layout *timefmt.Layout, zoneArgument int) loop {
 		case errors.Is(err, timefmt.ErrNeedsLayout):
 			return fmt.Errorf("%w; use parse_time(s, layout)", err)
 		case errors.Is(err, timefmt.ErrNeedsUnit):
-			return fmt.Errorf("%w; use timestamp_s, timestamp_ms, timestamp_us or timestamp_ns", err)
+			return withUnitAdvice(err)
 		}
 		return err
 	})
+}
+
+// withUnitAdvice adds the names of the functions that take a unit to a timefmt.ErrNeedsUnit.
+func withUnitAdvice(err error) error {
+	return fmt.Errorf("%w; use timestamp_s, timestamp_ms, timestamp_us or timestamp_ns", err)
 }
 
 func prepareParseTime(v value.Value) (loop, error) {
@@ -177,6 +182,9 @@ func fromEpoch(unit time.Duration) loop {
 		case f.Reads(v):
 			t, err := f.FromValue(v)
 			out.SetInstant(int(r), t)
+			if unit == 0 && errors.Is(err, timefmt.ErrNeedsUnit) {
+				return withUnitAdvice(err)
+			}
 			return err
 		default:
 			return errors.New("expected a number, found " + articleOf(v))

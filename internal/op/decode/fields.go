@@ -19,6 +19,9 @@ func FieldsOf(format *catalog.Format, columns rel.SourceColumns) (f plan.Fields)
 		switch {
 		case c.Origin == rel.FromValue && c.Needed() && (format.Changes == nil || c.Name != catalog.OpField):
 			addField(&f, format, catalog.DataName(c.Name))
+			if declared := format.SQL[c.Name]; declared != nil && declared.Default != nil {
+				f.Defaulted = append(f.Defaulted, catalog.DataName(c.Name))
+			}
 		case c.Origin == rel.FromRecord && catalog.IsProperty(c.Name) && !format.Plain():
 			if alias := catalog.DataPrefix + c.Name; !slices.Contains(columns.Names(), alias) {
 				f.Hidden = append(f.Hidden, plan.HiddenField{Name: c.Name, Alias: alias, Read: !c.Unused})

@@ -39,6 +39,8 @@ type watch struct {
 	inSQL   bool
 	missing func(header, columns []string) map[string]string // nil for JSON
 	schema  func(*batch.Record) []string                     // see plan.Fields.Header
+	// defaulted is plan.Fields.Defaulted.
+	defaulted []string
 	// The watch for the records' keys; nil unless fields are read from them.
 	ofKey *watch
 	keys  *schemaid.Keys // set if this is the watch of the keys; guarded by mu
@@ -67,6 +69,7 @@ func newWatch(subject string, f plan.Fields, bounded, inSQL bool, warn func(plan
 	w := &watch{subject: subject, hidden: map[string]plan.HiddenField{}, bounded: bounded, anyCase: f.AnyCase, inSQL: inSQL, warn: warn}
 	w.unseen = slices.Concat(f.JSON, f.Columns)
 	w.usual = usualFields(w.unseen, f.AnyCase)
+	w.defaulted = f.Defaulted
 	w.missing = f.Missing
 	w.schema = f.Header
 	if f.Key != nil {
@@ -217,7 +220,7 @@ func (w *watch) report() {
 		}
 		w.warn(plan.Warning{
 			Subject: w.subject + ", field " + path,
-			Text:    fmt.Sprintf("no record has it, so it is null (checked %s)", phrase.Records(w.records)),
+			Text:    fmt.Sprintf("no record has it, so it %s (checked %s)", w.whenMissing(path), phrase.Records(w.records)),
 			Remedy:  remedy,
 		})
 	}
@@ -225,6 +228,14 @@ func (w *watch) report() {
 	w.first = nil
 	w.header = nil
 	w.similar = nil
+}
+
+// whenMissing says what becomes of a field that a record lacks.
+func (w *watch) whenMissing(path string) string {
+	if slices.Contains(w.defaulted, path) {
+		return "takes its DEFAULT"
+	}
+	return "is null"
 }
 
 // objectIn returns the JSON object that a value seems to be, after any schema registry prefix; otherwise nil.

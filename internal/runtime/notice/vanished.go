@@ -208,8 +208,8 @@ func (w *watch) missingFromSchema(c *batch.Chunk, i int) map[string]string {
 func (w *watch) warnOfVanished(f *usualField, c *batch.Chunk, i int) {
 	w.warn(plan.Warning{
 		Subject: w.subject + ", field " + f.path,
-		Text: fmt.Sprintf("earlier records had it, but at least %s around offset %d lack it, so it is null",
-			phrase.Records(int64(f.lacking)), c.Records[i].Offset),
+		Text: fmt.Sprintf("earlier records had it, but at least %s around offset %d lack it, so it %s",
+			phrase.Records(int64(f.lacking)), c.Records[i].Offset, w.whenMissing(f.path)),
 		Remedy: "if the producer has renamed it, read both names and rebuild the results that use it",
 	})
 }

@@ -252,3 +252,26 @@ func TestReinjectingTheRecordOfAnUpdater(t *testing.T) {
 	reinjectionFails("cannot be reread", "--reread")
 	reinjectionFails("nothing was sent", "--reread")
 }
+
+func TestRemedyForBadRecordWhoseTimestampHasNoUnit(t *testing.T) {
+	t.Parallel()
+	p := newProject(t, "p.yaml", `pipeline: p
+sources:
+  in: {file: {paths: [in.jsonl]}, decode: json, types: {k: string, at: int}}
+streams:
+  totals: {from: in, steps: [{set: {t: timestamp(at)}}, {group_by: [k]}, {aggregate: {n: max(unix_s(t))}}]}
+`)
+	p.write("in.jsonl", `{"k":"a","at":1767225600}`+"\n")
+	p.run().fails(batch.CodeBadRecord).says("use timestamp_s")
+	p.edit("timestamp(at)", "timestamp_s(at)")
+	p.continuesWith("a,1767225600")
+}
+
+func TestTheWarningOfAnAbsentFieldKnowsItsDefault(t *testing.T) {
+	t.Parallel()
+	p := newProject(t, "p.sql", `
+CREATE TABLE t (k text, n int DEFAULT 1, m int) WITH (connector = 'file', paths = 'in.jsonl', format = 'json');
+CREATE MATERIALIZED VIEW totals AS SELECT k, sum(n) + count(m) AS n FROM t GROUP BY k;`)
+	p.write("in.jsonl", `{"k":"a"}`+"\n")
+	p.run().succeeds().says("so it takes its DEFAULT").says("so it is null")
+}
