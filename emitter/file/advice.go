@@ -13,6 +13,7 @@ var (
 	separatorSetting = phrase.Option("separator").Where("under file").InGo("file.Format.Separator")
 	rotateOn         = phrase.Option("rotate", "true").InGo("file.Source.Rotate(true)")
 	rotateOff        = phrase.Option("rotate", "false").InGo("file.Source.Rotate(false)")
+	arrivalSetting   = phrase.Option("order", "arrival").Where("under file").InGo("file.Source.OrderByArrival")
 	ignoreLogSetting = phrase.Option("ignore_table_log", "true").Where("under file").InGo("file.Source.IgnoreTableLog")
 	utf16Setting     = phrase.Option("encoding", "utf-16le").Where("under file").InGo(`file.Format.Encoding = "utf-16le"`)
 	otherLayout      = phrase.Option("layout", "lines", "values").InGo(`file.Format.Layout "lines" or "values"`)

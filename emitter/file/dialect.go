@@ -127,6 +127,7 @@ type identity struct {
 	dialect
 	quotes []int64     // ascending starts of the CSV records with an unclosed quote; see cutOpen
 	head   fingerprint // of the first records of a rotated log; zero for other files
+	job    jobFacts
 }
 
 func (id identity) String() string {
@@ -158,6 +159,8 @@ func (id identity) String() string {
 		add(true, "quote=%d", at)
 	}
 	add(id.head.bytes > 0, "head=%s", id.head)
+	add(id.job.isMarked, "job")
+	add(id.job.replaces, "replaces")
 	return b.String()
 }
 
@@ -202,6 +205,10 @@ func parseIdentity(s string) (identity, error) {
 			id.quotes = append(id.quotes, n)
 		case "head":
 			id.head, _ = parseFingerprint(value)
+		case "job":
+			id.job.isMarked = true
+		case "replaces":
+			id.job.replaces = true
 		}
 	}
 	if _, known := encodingNamed(id.encoding); !known || id.String() != s {

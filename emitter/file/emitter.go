@@ -188,6 +188,7 @@ func (e *Emitter) linkSequences() {
 		case e.inOrder:
 			f.prev = prev
 			prev.precedes = true
+			prev.followed = true
 		}
 		prev = f
 	}

@@ -13,8 +13,9 @@
 // # The last line
 //
 // A last line without a line end is a record in a compressed file, and in any file once Ends has been called, as a
-// bounded run does. Otherwise the writer may not have finished it, and it waits for its line end. If a line that was
-// read as a record becomes longer, that is an error.
+// bounded run does. Otherwise the writer may not have finished it, and it waits for its line end. If a later file
+// must be applied after it, it waits only until its file has been unchanged for five polls. If a line that was read as a
+// record becomes longer, that is an error.
 //
 // # Changes and damage
 //
@@ -49,6 +50,7 @@ type Source struct {
 	container Container   // the latest revision
 	earlier   []Container // the revisions before it
 	ordered   bool
+	onArrival bool
 	rotation  rotation
 
 	ignoresLog bool
@@ -110,9 +112,19 @@ func (s Source) WithColumns(names ...string) Source {
 
 // OrderByName returns a source that reads its files as one sequence, in the byte order of their names. Only the current
 // file then holds the watermark back. By default each file does, and files are read in that order only if a result
-// depends on it, as a table does. Records that arrive for an earlier name are read when they arrive.
+// depends on it, as a table does. Records that are appended to an earlier file are read when they arrive.
 func (s Source) OrderByName() Source {
 	s.ordered = true
+	s.onArrival = false
+	return s
+}
+
+// OrderByArrival returns a source that applies each new file when it arrives, whatever its name. Files that are found
+// together are still applied in the order of their names. By default, if a result depends on the order, a new file stops
+// the pipeline if a date or a counter in its name puts it before a file that has been read.
+func (s Source) OrderByArrival() Source {
+	s.ordered = false
+	s.onArrival = true
 	return s
 }
 

@@ -13,7 +13,13 @@ import (
 // openInOrder opens the files of a directory for a pipeline whose results depend on their order.
 func openInOrder(t *testing.T, dir string) *run {
 	t.Helper()
-	em, err := Source{globs: []string{"*"}, tuning: quick}.Open("src", emitter.Lines, emitter.Env{Dir: dir, OrderMatters: true})
+	return openInOrderAs(t, dir, emitter.Content{})
+}
+
+func openInOrderAs(t *testing.T, dir string, content emitter.Content) *run {
+	t.Helper()
+	source := Source{globs: []string{"*"}, content: content, tuning: quick}
+	em, err := source.Open("src", emitter.Lines, emitter.Env{Dir: dir, OrderMatters: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,13 +63,42 @@ func TestAppendedRecordsDelayNoLaterFile(t *testing.T) {
 	}
 }
 
-func TestAnUnfinishedLineDelaysLaterFilesOnlyForSomePolls(t *testing.T) {
+func TestAnUnfinishedObjectDelaysLaterFilesOnlyForSomePolls(t *testing.T) {
 	dir := t.TempDir()
-	put(t, filepath.Join(dir, "a"), "a1\nhalf a ")
-	put(t, filepath.Join(dir, "b"), "b1\n")
+	put(t, filepath.Join(dir, "a"), `{"a":1}`+"\n"+`{"a":`)
+	put(t, filepath.Join(dir, "b"), `{"b":1}`+"\n")
+	r := openInOrderAs(t, dir, emitter.Content{JSON: true})
+	defer r.close()
+	r.expect(`{"a":1}`, `{"b":1}`)
+	appendFile(t, filepath.Join(dir, "a"), "2}\n")
+	r.expect(`{"a":2}`)
+}
+
+func TestALastLineWithoutItsEndComesBeforeLaterFiles(t *testing.T) {
+	for _, content := range []emitter.Content{{}, {JSON: true}} {
+		dir := t.TempDir()
+		put(t, filepath.Join(dir, "a"), `{"a":1}`+"\n"+`{"a":2}`)
+		put(t, filepath.Join(dir, "b"), `{"b":1}`+"\n"+`{"b":2}`)
+		r := openInOrderAs(t, dir, content)
+		r.expect(`{"a":1}`, `{"a":2}`, `{"b":1}`)
+		r.until("end of the wait for the last file", func() bool { return r.em.Status()[1].FoundEnd == 1 })
+		put(t, filepath.Join(dir, "c"), `{"c":1}`+"\n")
+		r.expect(`{"b":2}`, `{"c":1}`)
+		r.close()
+	}
+}
+
+func TestAFileThatWasFoundWhileItWasCopiedComesBeforeLaterFiles(t *testing.T) {
+	dir := t.TempDir()
+	put(t, filepath.Join(dir, "a"), "first\n")
 	r := openInOrder(t, dir)
 	defer r.close()
-	r.expect("a1", "b1")
-	appendFile(t, filepath.Join(dir, "a"), "line\n")
-	r.expect("half a line")
+	r.expect("first")
+	const more = 5000 // than may be read ahead
+	appendFile(t, filepath.Join(dir, "a"), strings.Repeat("a\n", more))
+	put(t, filepath.Join(dir, "b"), "b\n")
+	if _, err := r.em.LiveEnds(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	r.expect(append(slices.Repeat([]string{"a"}, more), "b")...)
 }

@@ -84,7 +84,7 @@ func (e *Emitter) find(ctx context.Context, saved []batch.Position, first bool) 
 		err = e.followAtStart(ctx, first)
 	} else {
 		e.bind(files)
-		err = e.refuseRotated(ctx, e.fresh)
+		err = cmp.Or(e.refuseRotated(ctx, e.fresh), e.refuseOvertaken(e.fresh))
 	}
 	err = cmp.Or(refusal, err)
 	e.replaying = len(saved) == 0 && !first
@@ -139,6 +139,7 @@ func (e *Emitter) add(id batch.Partition, at location, form *identity) *partitio
 	e.fresh = append(e.fresh, start)
 	f := e.newPartition(id, at, form)
 	f.active = true
+	f.job = e.stale.factsOf(at.path)
 	return f
 }
 
@@ -148,6 +149,7 @@ func (e *Emitter) offerAgain(f *partition) {
 	if f.form != nil {
 		id := *f.form
 		id.at = f.mark
+		id.job = f.job
 		at.Identity = id.String()
 	}
 	e.fresh = append(e.fresh, at)
@@ -167,12 +169,14 @@ func (e *Emitter) restore(p batch.Position) error {
 	var form *identity
 	if latest.at.bytes > 0 || latest.head.bytes > 0 || p.Next > 0 && p.Identity != "" {
 		form = e.source.upgrade(latest)
+		form.job = jobFacts{} // they do not affect how the file is read
 	}
 	f := e.newPartition(p.Partition, at, form)
 	f.acked = p.Next
 	f.planned = p.Next
 	f.from = p.Next
 	f.gone = true
+	f.job = latest.job
 	if p.Next > 0 {
 		f.mark = saved.at
 		e.begun[p.Topic] = true

@@ -34,6 +34,8 @@ type partition struct {
 	foundBytes int64 // the size of the file when it was first read in this run, or -1
 	foundEnd   int64 // see emitter.Status.FoundEnd
 
+	job jobFacts
+
 	form *identity   // how the file is read; nil until that is final
 	mark fingerprint // of the file up to its last record that was read; zero if there is none
 
@@ -51,6 +53,7 @@ type partition struct {
 	complete bool        // see stream.complete
 	writing  os.FileInfo // the last poll's result for a complete file that is being rewritten
 	waits    wait
+	isCutOff bool   // the incomplete record is certainly unfinished; set only if the order of the files matters
 	end      ending // what to do about an incomplete record
 	waited   int    // polls since the last record
 	quiet    int    // polls since the last change
@@ -72,6 +75,8 @@ type partition struct {
 	// precedes says that the next file waits only for the records below foundEnd. Each of the two holds the watermark.
 	precedes bool
 	through  bool // this file and those before it are planned as far as the next one waits for
+	// followed says that a file with a later name, which must be applied after this one, has been found.
+	followed bool
 }
 
 // low returns the lowest offset that can be planned without reading the file again.
@@ -151,7 +156,9 @@ func (f *partition) plan(from int64, limit emitter.Limit) (batch.Range, bool) {
 	if n == from {
 		return batch.Range{}, false
 	}
-	return batch.Range{Partition: f.id, Start: from, End: n, Identity: last.identity(n).String(), LeaderEpoch: batch.NoEpoch}, true
+	id := last.identity(n)
+	id.job = f.job
+	return batch.Range{Partition: f.id, Start: from, End: n, Identity: id.String(), LeaderEpoch: batch.NoEpoch}, true
 }
 
 // held returns the blocks that hold [start, end), or nil if they are not all there.

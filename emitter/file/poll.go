@@ -186,7 +186,8 @@ func (e *Emitter) checkFile(f *partition, info os.FileInfo) {
 	}
 	f.gone = false
 	f.waited++
-	if f.waited >= patience && f.settleFoundEnd() {
+	isLineAwaited := e.awaitsLastLine(f)
+	if f.waited >= patience && !isLineAwaited && f.settleFoundEnd() {
 		e.signal()
 	}
 	overdueQuote := f.waits == forQuote && f.waited >= patience && f.end == growing
@@ -199,7 +200,7 @@ func (e *Emitter) checkFile(f *partition, info os.FileInfo) {
 	case !unchanged(info, f.info):
 		f.quiet = 0
 		e.wake(f)
-	case f.waits != forNothing && f.leads && f.quiet >= patience:
+	case f.waits != forNothing && (f.leads || isLineAwaited) && f.quiet >= patience:
 		f.end = final // its writer has moved on to the next file
 		e.wake(f)
 	case overdueQuote:
@@ -230,6 +231,7 @@ func (e *Emitter) vanished(f *partition) {
 
 // discover adds the files that have appeared.
 func (e *Emitter) discover(files []found, when occasion) error {
+	listed := files
 	e.mu.Lock()
 	files = slices.DeleteFunc(slices.Clone(files), func(file found) bool { return !e.isNew(file) })
 	e.mu.Unlock()
@@ -266,6 +268,13 @@ func (e *Emitter) discover(files []found, when occasion) error {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	if err := e.refuseOvertaken(starts); err != nil {
+		return err
+	}
+	if e.inOrder {
+		last := slices.MaxFunc(starts, func(a, b batch.Position) int { return a.Compare(b.Partition) })
+		e.extendFoundEnds(last.Topic, infosByPath(listed))
+	}
 	for _, p := range starts {
 		if n := len(e.order); e.source.ordered && n > 0 && e.order[n-1].planned > 0 && p.Topic < e.order[n-1].id.Topic {
 			e.log.Warn("a file is read out of order: a later name has been read already", "path", p.Topic)

@@ -20,8 +20,22 @@ import (
 
 // staleRows is the state of those checks.
 type staleRows struct {
-	replacement     found // the latest result of findReplacement; its job may not have written _SUCCESS yet
+	replacement     string          // the path that findReplacement has found in the latest listing, or ""
+	marked          map[string]bool // whether each table of the latest listing has a _SUCCESS
 	warnedOfSkipped bool
+}
+
+// jobFacts is what is known about the job that may have written a file. A job removes _SUCCESS when it begins, and writes
+// it last. The facts are therefore stored with the file's position, so that a restart in between still has them.
+type jobFacts struct {
+	isMarked bool // the file's table has had a _SUCCESS
+	replaces bool // when the file appeared, all files that had been read from its table or a partition of it were gone
+}
+
+// factsOf returns the facts of a new file in the latest listing.
+func (s *staleRows) factsOf(path string) jobFacts {
+	table := hive.TableOf(path)
+	return jobFacts{isMarked: s.marked[table], replaces: s.replacement != "" && hive.TableOf(s.replacement) == table}
 }
 
 func (e *Emitter) warn(about, text string, remedy phrase.Phrase) {
@@ -47,17 +61,62 @@ func (e *Emitter) refuseOverwritten(ctx context.Context, files []found) error {
 	if err != nil {
 		return err
 	}
-	if file.path != "" {
-		e.stale.replacement = file
+	e.stale.replacement = file.path
+	if counted, ok := e.noteMarkers(files); ok {
+		return e.overwritten(counted, "the rows of both may have been counted")
 	}
-	file = e.stale.replacement
-	if file.path == "" || !hive.IsJobOutput(file.path) {
-		return nil
+	if file.path != "" && (hive.IsJobOutput(file.path) || e.wasMarked(hive.TableOf(file.path))) {
+		return e.overwritten(file.location, "the rows of both would count")
 	}
+	return nil
+}
+
+func (e *Emitter) overwritten(file location, effect string) error {
 	return file.located("open", e.partitionOf(file.name), batch.NoOffset, phrase.NewError(batch.Permanent, batch.CodeFileChanged, "open",
-		errors.New("a job has overwritten this file's directory, whose earlier files have been read; the rows of both would count"),
+		errors.New("a job has overwritten this file's directory, whose earlier files have been read; "+effect),
 		phrase.Of("if the new files only add rows, %s; if they replace the old ones, compute the results again: %s",
 			phrase.Set(rotateOff), cmdline.StartOver)))
+}
+
+// noteMarkers records which of the files are in a table with a _SUCCESS. It returns such a file if that has replaced
+// others, and was accepted because nothing showed yet that a job was writing it.
+func (e *Emitter) noteMarkers(files []found) (counted location, ok bool) {
+	e.stale.marked = map[string]bool{}
+	var marked []location
+	for _, file := range files {
+		table := hive.TableOf(file.path)
+		if _, isKnown := e.stale.marked[table]; !isKnown {
+			e.stale.marked[table] = hive.HasSucceeded(table)
+		}
+		if e.stale.marked[table] {
+			marked = append(marked, file.location)
+		}
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, file := range marked {
+		f := e.parts[e.partitionOf(file.name)]
+		if f == nil {
+			continue
+		}
+		if f.job.replaces {
+			return file, true
+		}
+		f.job.isMarked = true
+	}
+	return location{}, false
+}
+
+// wasMarked reports whether a table has had a _SUCCESS together with a file that has been read.
+func (e *Emitter) wasMarked(table string) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, f := range e.parts { // order: any file will do
+		if f.job.isMarked && hive.TableOf(f.path) == table {
+			return true
+		}
+	}
+	return false
 }
 
 // findReplacement looks for a table or partition directory in which all files that were read are gone. It returns a

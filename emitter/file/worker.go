@@ -176,6 +176,7 @@ func (e *Emitter) acceptBlock(f *partition, b *block) {
 func (e *Emitter) stopped(f *partition, err error, end ending) {
 	c := f.cut
 	e.warnOfReading(f)
+	f.isCutOff = e.inOrder && c.endsWithinJSON()
 	e.closeCutter(c)
 	e.release(f)
 	e.work.Broadcast() // another file may be opened

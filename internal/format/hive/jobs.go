@@ -110,10 +110,17 @@ func DirsOf(file string) []string {
 
 // IsJobOutput reports whether a file is named as by Spark or Hadoop, or is in a table with their marker of success.
 func IsJobOutput(file string) bool {
-	if strings.HasPrefix(filepath.Base(file), "part-") {
-		return true
-	}
+	return strings.HasPrefix(filepath.Base(file), "part-") || HasSucceeded(TableOf(file))
+}
+
+// TableOf returns the directory of a file's table.
+func TableOf(file string) string {
 	dirs := DirsOf(file)
-	_, err := os.Stat(filepath.Join(dirs[len(dirs)-1], "_SUCCESS"))
+	return dirs[len(dirs)-1]
+}
+
+// HasSucceeded reports whether a table has the marker that a job writes last.
+func HasSucceeded(table string) bool {
+	_, err := os.Stat(filepath.Join(table, "_SUCCESS"))
 	return err == nil
 }

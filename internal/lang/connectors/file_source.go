@@ -58,8 +58,9 @@ func FileSourceSettings() []connector.Setting {
 func fileSequenceSettings() []connector.Setting {
 	return []connector.Setting{
 		{
-			Name: "order", Kind: connector.Enum, Enum: []string{"name"}, Default: "by name if a result depends on it",
-			Doc: "Reads the files as one sequence, in which only the current file holds the watermark back.",
+			Name: "order", Kind: connector.Enum, Enum: []string{"name", "arrival"}, Default: "by name if a result depends on it",
+			Doc: "`name` reads the files as one sequence, in which only the current file holds the watermark back. " +
+				"`arrival` accepts a new file whose name belongs before one that has been read.",
 		},
 		{
 			Name: "rotate", Kind: connector.Bool, Default: "rotation stops the run",
@@ -77,8 +78,11 @@ func NewFileSource(v connector.Value) (file.Source, error) {
 		Quotes: v.Get("quotes").Text, Escape: v.Get("escape").Text,
 	}
 	src := file.Paths(v.Get("paths").Texts()...).WithFormat(format).WithColumns(v.Get("columns").Texts()...)
-	if v.Get("order").Set {
+	switch v.Get("order").Text {
+	case "name":
 		src = src.OrderByName()
+	case "arrival":
+		src = src.OrderByArrival()
 	}
 	if v.Get("ignore_table_log").Bool {
 		src = src.IgnoreTableLog()

@@ -175,3 +175,58 @@ func TestRemedyForConfigurationThatBypassesATableLog(t *testing.T) {
 	p.edit("format = 'json'", "format = 'json', ignore_table_log = true")
 	p.continuesWith("a,1 b,1")
 }
+
+func TestRemedyForFileChangedByAnEarlierName(t *testing.T) {
+	t.Parallel()
+	overtaken := func() (*project, outcome) {
+		p := newProject(t, "p.sql", `
+CREATE TABLE prices (k text PRIMARY KEY, n int) WITH (connector = 'file', paths = 'days', format = 'csv');
+CREATE MATERIALIZED VIEW totals AS SELECT k, sum(n) AS n FROM prices GROUP BY k;`)
+		p.write("days/2.csv", "k,n\na,2\n")
+		p.continuesWith("a,2")
+		p.write("days/1.csv", "k,n\na,1\nb,1\n")
+		return p, p.run().fails(batch.CodeFileChanged).says("1.csv").says("order = 'arrival'")
+	}
+	p, stop := overtaken()
+	stop.follow("run").succeeds()
+	p.continuesWith("a,2 b,1")
+
+	p, _ = overtaken()
+	p.edit("format = 'csv'", "format = 'csv', order = 'arrival'")
+	p.continuesWith("a,1 b,1")
+}
+
+func TestAnEarlierNameIsReadIfNoResultDependsOnTheOrder(t *testing.T) {
+	t.Parallel()
+	p := newProject(t, "p.sql", countingALake)
+	p.write("lake/2.json", events("a"))
+	p.continuesWith("a,1")
+	p.write("lake/1.json", events("ab"))
+	p.continuesWith("a,2 b,1")
+}
+
+func TestARerunStopsBeforeItHasSucceeded(t *testing.T) {
+	t.Parallel()
+	p := newProject(t, "p.sql", countingALake)
+	p.write("lake/first.json", events("ab"))
+	p.write("lake/_SUCCESS", "")
+	p.continuesWith("a,1 b,1")
+	p.remove("lake")
+	p.write("lake/second.json", events("bc"))
+	p.run().fails(batch.CodeFileChanged).says("would count").follow("run").succeeds()
+	p.continuesWith("b,1 c,1")
+}
+
+func TestARerunThatHasBeenCountedStopsEveryStart(t *testing.T) {
+	t.Parallel()
+	p := newProject(t, "p.sql", countingALake)
+	p.write("lake/first.json", events("ab"))
+	p.continuesWith("a,1 b,1")
+	p.remove("lake")
+	p.write("lake/second.json", events("bc"))
+	p.continuesWith("a,1 b,2 c,1") // so far, this is a spool
+	p.write("lake/_SUCCESS", "")
+	p.run().fails(batch.CodeFileChanged)
+	p.run().fails(batch.CodeFileChanged).says("may have been counted").follow("run").succeeds()
+	p.continuesWith("b,1 c,1")
+}
