@@ -197,6 +197,18 @@ func (l *lastRows[K, V, T]) begin(rc *rec) {
 	}
 }
 
+// reportIfLate reports the current value if it is a version behind the table's watermark.
+func (l *lastRows[K, V, T]) reportIfLate(rc *rec) {
+	mark := rc.tc.Watermark(l.history.OwnState().TimeSources)
+	if !mark.Passed(rc.time) || !rc.canBeLate() {
+		return
+	}
+	rc.tc.Warn(l.late.Warning(rc.tc.Speller, l.history.Name, rc.time, mark))
+	if rc.tc.ExceedsPartlyLate(mark.Delay(rc.time)) {
+		rc.notePartlyLateAs(asof.LateVersion(rc.tc.Speller, l.history.Name, rc.time, mark))
+	}
+}
+
 func (l *lastRows[K, V, T]) add(rc *rec, v T) {
 	var k K
 	if !l.careful {
@@ -223,9 +235,7 @@ func (l *lastRows[K, V, T]) add(rc *rec, v T) {
 		}
 	}
 	if l.history != nil {
-		if mark := rc.tc.Watermark(l.history.OwnState().TimeSources); mark.Passed(rc.time) && rc.canBeLate() {
-			rc.tc.Warn(l.late.Warning(rc.tc.Speller, l.history.Name, rc.time, mark))
-		}
+		l.reportIfLate(rc)
 		l.version = l.appendHead(l.version[:0], rc.timestamp(), l.db)
 		l.version = append(ttl.AppendTimed(l.version, rc.time), l.db...)
 		if err := l.put(rc, l.kbuf, l.version); err != nil {

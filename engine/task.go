@@ -100,11 +100,16 @@ func (rc *rec) notePartlyLate(step string, mark plan.Watermark, start int64) {
 	if !rc.tc.ExceedsPartlyLate(delay) {
 		return
 	}
-	row := &plan.Rejected{Kind: plan.RejectLate, Offset: rc.offset, Step: step, Cause: mark.ClosedCause(start, rc.time), Delay: delay}
+	rc.notePartlyLateAs(&plan.Rejected{Kind: plan.RejectLate, Step: step, Cause: mark.ClosedCause(start, rc.time), Delay: delay})
+}
+
+// notePartlyLateAs adds the origin of the current value to row, and reports it.
+func (rc *rec) notePartlyLateAs(row *plan.Rejected) {
+	row.Offset = rc.offset
 	if o := rc.from; o != nil && o.record {
 		row.From = &plan.Origin{Partition: o.part, Offset: o.offset}
 	}
-	rc.tc.PartlyLate = row
+	rc.tc.NotePartlyLate(row)
 }
 
 // rejectWith completes a rejection with the current value and its origin, and records it.

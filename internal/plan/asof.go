@@ -31,6 +31,15 @@ func (a *AsOf) AddReader(index int, s *Source) {
 	}
 }
 
+// FeedsHistory reports whether a source writes the versions of a table with a history.
+func (p *Plan) FeedsHistory(source string) bool {
+	isSource := func(i int) bool { return p.Sources[i].ID == source }
+	return slices.ContainsFunc(p.Exchanges, func(e *Exchange) bool {
+		st := e.OwnState()
+		return st != nil && st.AsOf != nil && slices.ContainsFunc(st.AsOf.Table, isSource)
+	})
+}
+
 // Cutoffs holds, by the name of a state with an AsOf, the event time before which that state may have discarded rows.
 // A lookup or a change before it is late. A cutoff never falls, even if an edit adds a reader or extends the history.
 //

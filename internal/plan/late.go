@@ -41,6 +41,13 @@ func (tc *TaskContext) ExceedsPartlyLate(delay time.Duration) bool {
 	return !tc.Silent && (tc.PartlyLate == nil || delay > tc.PartlyLate.Delay)
 }
 
+// NotePartlyLate makes r the value of tc.PartlyLate, if it has the longest delay so far.
+func (tc *TaskContext) NotePartlyLate(r *Rejected) {
+	if tc.ExceedsPartlyLate(r.Delay) {
+		tc.PartlyLate = r
+	}
+}
+
 // Closed reports whether a tumbling or sliding window that ends at end has closed. A row is late if all its windows
 // have.
 func (w Watermark) Closed(end int64) bool { return end <= int64(w) }

@@ -142,8 +142,9 @@ type TaskContext struct {
 	// Rejected receives the rejected rows, in offset order. See CheckRejected.
 	Rejected []Rejected
 	rejected rejectedLog
-	// PartlyLate is the row with the longest delay among those that count in only some of their sliding windows, because
-	// the others have closed. It is nil if there is none. It is not rejected, and has no key or value.
+	// PartlyLate is the row with the longest delay among those that are too late for only some results: a row that has
+	// missed some of its sliding windows, or a version of a table that earlier lookups may have missed. It is nil if there
+	// is none. It is not rejected, and has no key or value. Its Remedy, if any, says what follows once a lateness is set.
 	PartlyLate *Rejected
 	// Filtered counts the rows that filters have dropped.
 	Filtered int64

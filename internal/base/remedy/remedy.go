@@ -133,6 +133,10 @@ var (
 	// CountPartlyLate is CountLate for a record that has missed only some of its sliding windows.
 	CountPartlyLate = phrase.Of("the next run then counts this record only in its open windows, and only a rebuild adds it to "+
 		"the others: after that run, %s", Migrate(cmdline.RebuildAll))
+	// CountLateVersion is CountLate for a version of a table with a history.
+	CountLateVersion = phrase.Of("a silent table follows the watermark of the streams that look it up, so give them that "+
+		"lateness too; the next run then accepts this version, and only a rebuild corrects the earlier lookups: after that run, %s",
+		Migrate(cmdline.RebuildAll))
 	// BeforeHistory is the remedy for an as-of lookup of a time whose versions the table no longer has.
 	BeforeHistory = phrase.Of("to keep older versions from now on, raise the table's %s", phrase.Option("history").InGo("History"))
 	// Future is the remedy for rows whose event time is too far ahead of the clock.

@@ -97,11 +97,10 @@ func (o *History) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ [
 		if len(last) == 0 {
 			last = []byte{plan.TableRemoves}
 			at = o.addTombstone(at)
+			o.reportIfLate(c, at, nil)
 		} else {
+			o.reportIfLate(c, at, last)
 			o.addVersion(at, last)
-		}
-		if mark := plan.Watermark(c.Now); o.captured && mark.Passed(at) {
-			c.Warn(o.late.Warning(c.Speller, o.table, at, mark))
 		}
 	}
 	o.trim(c, clock)
@@ -109,6 +108,20 @@ func (o *History) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ [
 		return o.save(c.Now), true, nil
 	}
 	return o.save(c.Now), true, cmp.Or(c.RetractRow(key), o.publish(c, key, last))
+}
+
+// reportIfLate reports a change event behind the watermark, unless it repeats the version that is valid at its time, as
+// the rows of another snapshot do. delta is nil for a tombstone.
+func (o *History) reportIfLate(c *plan.KeyContext, at int64, delta []byte) {
+	mark := plan.Watermark(c.Now)
+	if !o.captured || !mark.Passed(at) {
+		return
+	}
+	if valid, ok := versionAt(&o.versions, at); ok && bytes.Equal(valid.Value, delta) {
+		return
+	}
+	c.Warn(o.late.Warning(c.Speller, o.table, at, mark))
+	c.NotePartlyLate(LateVersion(c.Speller, o.table, at, mark))
 }
 
 // tombstone is the version of a removal that has no event time. Its timestamp comes from another clock, so it can lie

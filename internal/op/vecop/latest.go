@@ -271,10 +271,19 @@ func (s *upsertStep) withKeys(sel []int32) []int32 {
 	return sel
 }
 
-// reportIfLate reports a version with the given event time if it is behind the table's watermark.
-func (s *upsertStep) reportIfLate(at int64) {
-	if mark := s.t.tc.Watermark(s.out.to.TimeSources); s.canBeLate && mark.Passed(at) {
-		s.t.tc.Warn(s.late.Warning(s.t.tc.Speller, s.table.State.Name, at, mark))
+// reportIfLate reports row i, whose event time is at, if it is a version behind the watermark of a table with a history.
+func (s *upsertStep) reportIfLate(i int32, at int64) {
+	if s.table.History == 0 || !s.canBeLate || at == txstate.NoTime {
+		return
+	}
+	tc := s.t.tc
+	mark := tc.Watermark(s.out.to.TimeSources)
+	if !mark.Passed(at) {
+		return
+	}
+	tc.Warn(s.late.Warning(tc.Speller, s.table.State.Name, at, mark))
+	if tc.ExceedsPartlyLate(mark.Delay(at)) {
+		s.t.notePartlyLateAs(s.f.records[i], asof.LateVersion(tc.Speller, s.table.State.Name, at, mark))
 	}
 }
 
@@ -292,9 +301,7 @@ func (s *upsertStep) put(i int32, remove bool, at int64) {
 	}
 	out, offset := s.out, s.f.offsets[i]
 	if s.changes != nil {
-		if s.table.History > 0 && at != txstate.NoTime {
-			s.reportIfLate(at)
-		}
+		s.reportIfLate(i, at)
 		l := &s.changes.rows
 		s.changes.start(s.updates, s.f.records[i])
 		l.keys = append(l.keys, s.key...)
@@ -315,7 +322,7 @@ func (s *upsertStep) put(i int32, remove bool, at int64) {
 			rec := &s.t.records[s.f.records[i]]
 			at, s.delta = min(max(rec.Timestamp, 0), math.MaxInt64/int64(time.Millisecond))*int64(time.Millisecond), s.delta[:0]
 		}
-		s.reportIfLate(at)
+		s.reportIfLate(i, at)
 		if s.table.History > 0 || out.expires {
 			l.data = ttl.AppendTimed(l.data, at)
 		}

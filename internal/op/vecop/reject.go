@@ -48,10 +48,14 @@ func (t *task) notePartlyLate(record int32, step string, mark plan.Watermark, st
 	if !t.tc.ExceedsPartlyLate(delay) {
 		return
 	}
-	from, _ := t.feeder.origin(record)
-	t.tc.PartlyLate = &plan.Rejected{
-		Kind: plan.RejectLate, Offset: t.records[record].Offset, From: from, Step: step, Cause: mark.ClosedCause(start, at), Delay: delay,
-	}
+	t.notePartlyLateAs(record, &plan.Rejected{Kind: plan.RejectLate, Step: step, Cause: mark.ClosedCause(start, at), Delay: delay})
+}
+
+// notePartlyLateAs adds the origin of a record to row, and reports it.
+func (t *task) notePartlyLateAs(record int32, row *plan.Rejected) {
+	row.Offset = t.records[record].Offset
+	row.From, _ = t.feeder.origin(record)
+	t.tc.NotePartlyLate(row)
 }
 
 // rejectUndecodable rejects a record that the decoder failed on.

@@ -12,6 +12,8 @@ import (
 
 // The records of a file can be in any order, as in an export that is sorted by customer. So if a source states no
 // lateness, its watermark stays where it is until the records that its files had when they were found have been read.
+// The same holds for the records that any source of a table with a history has at the start of a run, because a table is
+// seldom loaded in the order of its versions.
 //
 // It then rises in as many steps as that took batches. A single jump would put the results of the whole file into one
 // batch, which cannot be made smaller for a sink or a cluster.
@@ -55,7 +57,11 @@ func stepsOf(all []batch.HeldWatermark, source string) int64 {
 // batch, and whether that batch reads from one. ranges are sorted. The caller holds p.mu.
 func (p *planner) hasUnfinishedFile(source int, ranges []batch.Range) (unfinished, isRead bool) {
 	byPartition := func(r batch.Range, q batch.Partition) int { return r.Compare(q) }
+	feedsHistory := p.plan.FeedsHistory(p.plan.Sources[source].ID)
 	for _, st := range p.sources.emitters[source].Status() {
+		if feedsHistory && st.FoundEnd == 0 {
+			st.FoundEnd = p.endOfLoad(st)
+		}
 		if !p.isBeforeFoundEnd(st) || st.Dormant {
 			continue
 		}
@@ -66,6 +72,22 @@ func (p *planner) hasUnfinishedFile(source int, ranges []batch.Range) (unfinishe
 		unfinished = unfinished || !hasRange
 	}
 	return unfinished, false
+}
+
+// endOfLoad returns the first end that a partition has reported in this run. It returns 0 while that is unknown, and once
+// the partition has nothing left, because the last offsets may have no records. The caller holds p.mu.
+func (p *planner) endOfLoad(st emitter.Status) int64 {
+	c := p.cursors[st.Partition]
+	switch {
+	case c == nil || st.End < 0:
+		return 0
+	case st.AtEnd:
+		c.loadEnd = 0
+	case !c.hasLoadEnd:
+		c.loadEnd = st.End
+	}
+	c.hasLoadEnd = true
+	return c.loadEnd
 }
 
 // isBeforeFoundEnd reports whether the planned batches lack records that a partition had when it was found. The caller

@@ -33,6 +33,8 @@ func (x *Executor) lateRemedy(f *flight, before *watermark.Times, src *plan.Sour
 		return phrase.Of("%s; also %s", remedy.SetIdle(src.ID), setLateness)
 	case f.fixed:
 		return setLateness
+	case isPartly && row.Remedy != "":
+		return phrase.Of("%s; %s", setLateness, row.Remedy)
 	case isPartly:
 		return phrase.Of("%s; %s", setLateness, remedy.CountPartlyLate)
 	}

@@ -114,6 +114,9 @@ type cursor struct {
 	// timelessAt is the timestamp of the batch with the last committed range if that is timeless, and otherwise zero.
 	timelessAt time.Time
 	movedAt    time.Time // the timestamp of the run's last batch with a range of the partition
+	// loadEnd is the result of endOfLoad, once hasLoadEnd is set.
+	loadEnd    int64
+	hasLoadEnd bool
 }
 
 // setCursor adds or replaces the cursor of a partition. The caller holds p.mu.

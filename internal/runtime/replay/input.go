@@ -29,7 +29,8 @@ type input struct {
 	clock  time.Time                          // the timestamp of the ledger's first entry
 	tables []txstate.StaticVersion            // the static tables of the first batch
 
-	// unsorted has a limit for each source of files without a lateness. It holds the watermark in all synthetic batches.
+	// unsorted has a limit for each source without a lateness that reads files or feeds a table with a history. It holds the
+	// watermark in all synthetic batches.
 	unsorted []batch.HeldWatermark
 
 	// inOrder has the sources of files with plan.Source.OrderMatters.
@@ -97,6 +98,7 @@ func (r *run) survey(ctx context.Context, how *Filling, tables []txstate.StaticV
 				if start > b.next || start > 0 && !b.joins {
 					how.Note(fmt.Sprintf("%s begins at offset %d: the records before it are gone, and left out", p, start))
 				}
+				in.holdWatermark(s, all[i].IsFile || r.plan.FeedsHistory(s.ID))
 				in.hold(s, &all[i], b, cmp.Or(r.plan.Batch.MaxRecords, syntheticRecords))
 			}
 		}
@@ -163,14 +165,18 @@ func (r *run) beginnings(ctx context.Context, sources map[string]string) (map[ba
 	return all, nil
 }
 
+// holdWatermark adds the limit of a source whose records may be unsorted, unless it states a lateness.
+func (in *input) holdWatermark(s *plan.Source, mayBeUnsorted bool) {
+	limit := batch.HeldWatermark{Source: s.ID, Time: txstate.NoTime}
+	if mayBeUnsorted && s.Time != nil && s.Time.LatenessUnset && !slices.Contains(in.unsorted, limit) {
+		in.unsorted = append(in.unsorted, limit)
+	}
+}
+
 // hold notes that a partition still exists, and schedules its records from before the ledger. most is as for add.
 func (in *input) hold(s *plan.Source, held *emitter.Survey, b beginning, most int64) {
 	in.held[held.Partition] = *held
 	in.inOrder[s.ID] = held.IsFile && s.OrderMatters
-	limit := batch.HeldWatermark{Source: s.ID, Time: txstate.NoTime}
-	if held.IsFile && s.Time != nil && s.Time.LatenessUnset && !slices.Contains(in.unsorted, limit) {
-		in.unsorted = append(in.unsorted, limit)
-	}
 	g := batch.Range{Partition: held.Partition, Start: held.Start, End: held.End, Identity: held.Identity, LeaderEpoch: batch.NoEpoch}
 	in.remaining = append(in.remaining, g)
 	if b.joins {
