@@ -36,23 +36,46 @@ func (d Database) CheckTables(ctx context.Context, tables []receiver.Table, save
 	return x.checkPublication(ctx, cat)
 }
 
-// CheckQueries implements receiver.Inspector.
-func (d Database) CheckQueries(ctx context.Context, tables []receiver.Table, saved receiver.Saved) error {
-	const patience = 5 * time.Second
-	if d.Follow { // a difference suspends its tables, and must not keep other changes from being applied
-		return nil
-	}
+// CheckQueries implements receiver.Inspector. It ignores the errors of the database, because the next session repeats
+// the check.
+func (d Database) CheckQueries(
+	ctx context.Context, tables []receiver.Table, saved receiver.Saved, beforeEdit func() ([]receiver.Table, bool),
+) error {
 	s, err := stateOf(saved)
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	faults, _ := d.findUnsettled(ctx, &s, tables) // the next session repeats the check
+	found, _ := d.findUnsettled(ctx, &s, tables)
+	if len(found) == 0 {
+		return nil
+	}
+	var tolerated map[string][]error
+	if d.Follow { // a table that is suspended without the edit too must not keep the edit from being applied
+		previous, isEdited := beforeEdit()
+		if !isEdited {
+			return nil
+		}
+		if tolerated, err = d.findUnsettled(ctx, &s, previous); err != nil {
+			return nil
+		}
+	}
+	var faults []error
+	for _, t := range tables {
+		if tolerated[t.Source] == nil {
+			faults = append(faults, found[t.Source]...)
+		}
+	}
 	return together(faults)
 }
 
-func (d Database) findUnsettled(ctx context.Context, s *state, tables []receiver.Table) (faults []error, _ error) {
+// findUnsettled returns the faults of each table that has unsettled differences, by its source.
+func (d Database) findUnsettled(ctx context.Context, s *state, tables []receiver.Table) (map[string][]error, error) {
+	const patience = 5 * time.Second
+	if len(tables) == 0 {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
 	c, err := d.connect(ctx, forQueries)
 	if err != nil {
 		return nil, err
@@ -67,10 +90,14 @@ func (d Database) findUnsettled(ctx context.Context, s *state, tables []receiver
 		return nil, err
 	}
 	compared.markTables(tables, cat)
+	found := map[string][]error{}
 	for i, t := range tables {
-		if r := cat.Tables[i]; r != nil {
-			faults = append(faults, s.unsettled(t, r)...)
+		if cat.Tables[i] == nil {
+			continue
+		}
+		if faults := s.unsettled(t, cat.Tables[i]); faults != nil {
+			found[t.Source] = faults
 		}
 	}
-	return faults, nil
+	return found, nil
 }

@@ -19,12 +19,13 @@ import (
 // SessionSettings are those that the database gives to a new session of our user.
 type SessionSettings struct {
 	TimeZone string
+	// IsUTC says that TimeZone is UTC, under any name.
+	IsUTC bool
 	// SearchPath lists the schemas of the search path, as SQL. It may be empty.
 	SearchPath string
 	// UserSchemaFirst says that the path begins with UserSchema, so that it can differ for other roles.
 	UserSchemaFirst bool
 
-	isUTC  bool     // under any name
 	styles []string // the value of each of textStyles
 }
 
@@ -53,7 +54,7 @@ func (d Database) readSessionSettings(ctx context.Context) (s SessionSettings, _
 	return SessionSettings{
 		TimeZone: pg.ParameterStatus("TimeZone"), SearchPath: row[0],
 		UserSchemaFirst: slices.Index(SchemasIn(row[2]), UserSchema) == 0,
-		isUTC:           row[1] == "t", styles: row[3:],
+		IsUTC:           row[1] == "t", styles: row[3:],
 	}, nil
 }
 
@@ -132,7 +133,7 @@ func (found *comparison) addZone(tables []receiver.Table, readSettings func() (S
 	if err != nil {
 		return unreadSetting("timezone", queries, err)
 	}
-	if settings.isUTC {
+	if settings.IsUTC {
 		return nil
 	}
 	found.refuse(warning{

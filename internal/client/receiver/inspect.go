@@ -16,7 +16,10 @@ type Inspector interface {
 	CheckTables(ctx context.Context, tables []Table, saved Saved) error
 	// CheckQueries returns the difference from the server's results for which a receiver of the tables would end the run.
 	// It returns nil if the server cannot be queried.
-	CheckQueries(ctx context.Context, tables []Table, saved Saved) error
+	//
+	// A difference only suspends a Table that Follows, so it is returned only if an edit causes it. beforeEdit returns the
+	// tables of the file before the edit. It is costly, and its ok is false if no edit is known.
+	CheckQueries(ctx context.Context, tables []Table, saved Saved, beforeEdit func() (_ []Table, ok bool)) error
 	// Measure returns the status of a receiver that is not running. Its Lag is zero, because only a running receiver
 	// knows when the log was written. The status is zero if the receiver has never run.
 	Measure(ctx context.Context, saved Saved) (Status, error)

@@ -41,6 +41,11 @@ func newLocaleUses(source sqlfile.Source, own sqlfunc.Locale) localeUses {
 	return localeUses{zone: changedUnder(otherZone), caseRules: changedUnder(otherCase)}
 }
 
+// ZoneReaders names the views and sinks of a file in UTC whose rows depend on the time zone.
+func ZoneReaders(text string, own sqlfunc.Locale) []string {
+	return newLocaleUses(sqlfile.Source{Text: text}, own).zone()
+}
+
 // queryDigests identifies what each valid query of a file computes, by name.
 func queryDigests(f *sqlfile.File) map[string]string {
 	all := map[string]string{}

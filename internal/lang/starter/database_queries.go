@@ -7,6 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/client/pgsource"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
@@ -29,11 +30,16 @@ func (f *databaseFile) inspectQueries(file *sqlfile.File) {
 		return
 	}
 	queries := map[*declaredView]*sqlquery.Query{}
+	inOtherZone := f.viewsInOtherZone(file)
 	for _, v := range f.moved {
 		q := file.Definitions[v.String()].Bound
 		queries[v] = q
 		v.beneath = q.Views
 		v.obstacle = cmp.Or(f.obstacleToChildren(q), f.obstacleToWholeRows(q), f.obstacleToStyles(q), f.obstacleToEquality(q))
+		if v.obstacle == "" && slices.Contains(inOtherZone, v.String()) {
+			v.obstacle = "it depends on the database's time zone " + f.Schema.TimeZone + ", which is not supported; " +
+				"name a zone in the file, as in SET timezone = 'Europe/Paris'"
+		}
 		if limitsUnorderedUnion(q.Root) {
 			v.warning = "it has a LIMIT over UNION ALL without ORDER BY. PostgreSQL usually takes the rows of the first " +
 				"branch, and here they can be of any; number the branches, and order by that"
@@ -89,6 +95,15 @@ func (f *databaseFile) obstacleToWholeRows(q *sqlquery.Query) string {
 		}
 	}
 	return ""
+}
+
+// viewsInOtherZone names the views that depend on the time zone, if the file cannot get that of the database.
+func (f *databaseFile) viewsInOtherZone(file *sqlfile.File) []string {
+	_, unsupported := sqlfunc.Locale{}.WithZone(f.Schema.TimeZone)
+	if unsupported == nil || f.Schema.IsUTC || slices.Contains(f.Stated, "timezone") {
+		return nil
+	}
+	return sql.ZoneReaders(string(f.text(f.admitted, f.admitted, f.moved)), file.Locale)
 }
 
 // obstacleToStyles says why a query would write or read values as other texts than the database does, or returns "".

@@ -13,7 +13,8 @@ import (
 
 // CheckDeclarations asks the servers whether they can deliver the tables that p adds to a store, or declares differently.
 // That error is the one of receiver.Inspector.CheckTables. If a server is available, it also checks the queries of p.
-func CheckDeclarations(ctx context.Context, db *pebblestate.DB, p *plan.Plan) error {
+// beforeEdit returns the plan of the file before the user's edit, or nil if no edit is known.
+func CheckDeclarations(ctx context.Context, db *pebblestate.DB, p *plan.Plan, beforeEdit func() *plan.Plan) error {
 	notes, err := notesOf(ctx, db)
 	if err != nil {
 		return err
@@ -31,11 +32,25 @@ func CheckDeclarations(ctx context.Context, db *pebblestate.DB, p *plan.Plan) er
 				return err
 			}
 		}
-		if err := inspector.CheckQueries(ctx, plan.TablesOf(sources), saved); err != nil {
+		previous := func() ([]receiver.Table, bool) { return tablesOn(sources[0].Server, beforeEdit()) }
+		if err := inspector.CheckQueries(ctx, plan.TablesOf(sources), saved, previous); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// tablesOn returns the tables that p reads from a server. ok is false if p is nil.
+func tablesOn(server receiver.Server, p *plan.Plan) (_ []receiver.Table, ok bool) {
+	if p == nil {
+		return nil, false
+	}
+	for _, sources := range p.ReceivedByServer() {
+		if sources[0].Server.Name() == server.Name() {
+			return plan.TablesOf(sources), true
+		}
+	}
+	return nil, true
 }
 
 func declarationOf(s *plan.Received, since int64) declared {

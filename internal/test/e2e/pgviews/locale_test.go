@@ -113,6 +113,64 @@ func TestPostgresSuspendsOnlyTheTablesOfAViewThatWouldDiffer(t *testing.T) {
 	f.answers("TABLE days", false, "2026-07-01")
 }
 
+const (
+	createVisits = "CREATE TABLE " + visitsTable + "; INSERT INTO visits VALUES (1, '2026-07-01 23:30+00', 'Zoe')"
+	visitsByDay  = "SELECT at::date::text AS day, count(*) AS n FROM visits GROUP BY at::date"
+	allVisits    = "SELECT count(*) AS n FROM visits"
+)
+
+func alterZone(r *e2e.Replicated, zone string) {
+	r.SQL("ALTER DATABASE " + r.SQL("SELECT quote_ident(current_database())") + " SET timezone = '" + zone + "'")
+}
+
+func TestPostgresRefusesAnEditThatWouldSuspendAFollowedTable(t *testing.T) {
+	t.Parallel()
+	f := &following{Replicated: e2e.NewReplicated(t, createVisits)}
+	alterZone(f.Replicated, "Asia/Tokyo")
+	f.Declare(followSoon, []string{visitsTable}, "counted", allVisits)
+	f.CatchesUp()
+	f.serve()
+	f.Follows()
+	f.AddView("days", visitsByDay)
+	f.FailsWith(batch.CodePlanChanged, "reload").Says("view days", "SET timezone = 'Asia/Tokyo'")
+	f.SQL("INSERT INTO visits VALUES (2, NULL, 'Al')")
+	f.answers("TABLE counted", false, "2")
+	f.Add("SET timezone = 'Asia/Tokyo';")
+	f.Does("reload")
+	f.answers("TABLE days", false, "2026-07-02")
+}
+
+func TestPostgresAppliesAnEditBesideADifferenceThatItDoesNotCause(t *testing.T) {
+	t.Parallel()
+	f := &following{Replicated: e2e.NewReplicated(t, e2e.CreateShop+";"+createVisits)}
+	f.Declare(followSoon, []string{visitsTable, e2e.OrdersTable}, "days", visitsByDay)
+	f.CatchesUp()
+	f.serve()
+	f.Follows()
+	alterZone(f.Replicated, "Asia/Tokyo")
+	f.AddView("revenue", e2e.RevenueByCustomer)
+	f.Does("reload")
+	f.answers("TABLE revenue", false, "c2")
+}
+
+func TestPostgresFollowsAViewThatDependsOnTheZone(t *testing.T) {
+	t.Parallel()
+	const unsupported = "AAA-9BBB,M3.2.0,M11.1.0"
+	for _, zone := range []string{"Asia/Tokyo", unsupported} {
+		r := e2e.NewReplicated(t, createVisits+"; CREATE SCHEMA reports; CREATE VIEW reports.counted AS "+allVisits)
+		alterZone(r, zone)
+		f := followReports(r, "")
+		f.serve()
+		f.SQL("CREATE VIEW reports.days AS " + visitsByDay)
+		if zone == unsupported {
+			f.withholds("reports.days", "which is not supported")
+		} else {
+			f.Tells(rowsAfter(f.Job, "now", "reports.days"), "2026-07-02")
+		}
+		f.deploys("INSERT INTO visits VALUES (2, NULL, 'Al')", "reports.counted")
+	}
+}
+
 func TestPostgresInitLeavesOutViewsThatWouldBeRefused(t *testing.T) {
 	t.Parallel()
 	r := replicatedWith(t, testenv.CollationC, icuEnglish)
@@ -129,7 +187,7 @@ func TestPostgresInitLeavesOutViewsThatWouldBeRefused(t *testing.T) {
 	r.CatchesUp()
 
 	r.AddView("kinds", "SELECT count(DISTINCT kind) FROM things")
-	r.HaltsWith(batch.CodeSuspended).Says("collation folding", "view kinds", "compare_as_text")
+	r.HaltsWith(batch.CodePlanChanged).Says("collation folding", "view kinds", "compare_as_text")
 	r.ReplaceInFile("connector = 'postgres'", "connector = 'postgres', compare_as_text = true")
 	r.Run(0)
 	r.Holds("kinds", "2")
