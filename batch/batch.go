@@ -122,7 +122,7 @@ type Batch struct {
 	// HeldWatermarks lists the watermarks that the batch's records may raise only up to a limit, ordered by source.
 	HeldWatermarks []HeldWatermark
 	// ReadThrough is a time, in nanoseconds since 1970, before which the topics that feed tables have no unread record
-	// after this batch. Those tables forget their earlier tombstones. It is 0 if no such time is known.
+	// after this batch. Those tables forget their earlier tombstones. It is 0 or 1 if no such time is known.
 	ReadThrough int64
 	// Active is set if many partitions are no longer read, such as deleted files. Idle then leaves those out, and Active
 	// lists the partitions that are not idle, in order. Each source that it covers begins with a partition without a topic.

@@ -45,6 +45,9 @@ type Source struct {
 	LoadFirst bool
 	// Stamped says that the source reads topics for a table that has a StampsState.
 	Stamped bool
+	// AwaitsSnapshots says that the source has change events for a table that waits until all partitions have been read
+	// past a snapshot. Each batch of the plan then has a batch.Batch.ReadThrough.
+	AwaitsSnapshots bool
 	// Time configures the watermark. It is nil if the source has no event time.
 	Time *EventTime
 	// Parallel limits how many partitions are processed at once. Zero means one for each core. No result depends on it.
@@ -65,6 +68,10 @@ type Source struct {
 	// Check checks the source's servers for the command doctor. It may be nil.
 	Check func(ctx context.Context, env doctor.Env) []doctor.Finding
 }
+
+// ReadMargin is how far batch.Batch.ReadThrough stays behind what has been read. A record may be that much older than the
+// records before it, without bringing back a key that has been deleted in another partition.
+const ReadMargin = time.Minute
 
 // Env is the environment in which a connector is opened, such as its logger and its base directory.
 type Env = emitter.Env

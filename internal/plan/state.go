@@ -42,6 +42,9 @@ type State struct {
 	// FollowsClock says that the operator's results must be those for the present time. A run is then not caught up while
 	// one of its timers is overdue. It requires ClockBatch.
 	FollowsClock bool
+	// Polls says that the operator sets its timer for the next batch while it waits. A run treats that timer like those
+	// of FollowsClock.
+	Polls bool
 	// HasTTL says that the operator's timers expire the rows of a table of change events. Other states leave that to a
 	// companion with RoleTTL.
 	HasTTL bool

@@ -77,6 +77,7 @@ type layout struct {
 	slot    int         // see Options.EventSlot
 	headers atomic.Pointer[[][]byte]
 	origins origins
+	sources map[string]ChangeSource // set by awaitSnapshots
 }
 
 // Install makes the exchange of a plan.Table take the events of a Sender. It returns the table's exchanges, which must
@@ -94,7 +95,7 @@ func Install(e *plan.Exchange, last int, o Options) []*plan.Exchange {
 
 	log := plan.NewExchange(plan.RoleLog.Of(e.Name), nil)
 	log.Next, log.Kind = route, &plan.Process{
-		State:       &plan.State{Schema: l.Log, Clock: plan.ClockBatch},
+		State:       &plan.State{Schema: l.Log, Clock: plan.ClockBatch, Polls: true},
 		NewOperator: func() plan.Operator { return &logReader{layout: l} },
 	}
 

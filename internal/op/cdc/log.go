@@ -30,7 +30,6 @@ type logReader struct {
 
 	requested map[string]bool // the keys that are fetched
 	followed  map[int64]bool  // the LSNs whose waiters are among them
-	ended     []notice        // the snapshots that have ended in the batch
 	out       []byte
 }
 
@@ -50,15 +49,17 @@ type lane struct {
 
 // logValue is the stored value of the log.
 type logValue struct {
-	wake      int64 // when halves of key changes may expire
+	wake      int64 // when halves of key changes may expire, or a snapshot may have ended
 	logStarts logStarts
 	lanes     map[laneID]*lane
 	snapshots tablePositions // the positions of the latest snapshots
-	reading   tablePositions // those of the new snapshots that have not ended
+	reading   tablePositions // those of the new snapshots whose end no partition has shown
+	ending    []ending       // the new snapshots whose rows other partitions may still have
 }
 
 // append appends the stored form. What semantics version 6 has added comes last, and only if there is any: the log of
-// each lane, and the snapshots. Version 10 has added the snapshots that are being read.
+// each lane, and the snapshots. Version 10 has added the snapshots that are being read, and then any that are
+// ending.
 func (v *logValue) append(b []byte) []byte {
 	ids := slices.SortedFunc(maps.Keys(v.lanes), func(a, b laneID) int {
 		return cmp.Or(a.from.Compare(b.from), cmp.Compare(a.table, b.table), cmp.Compare(a.log, b.log))
@@ -74,7 +75,11 @@ func (v *logValue) append(b []byte) []byte {
 	for _, id := range ids {
 		b = enc.AppendVarint(b, id.log)
 	}
-	return v.reading.append(v.snapshots.append(b))
+	b = v.reading.append(v.snapshots.append(b))
+	if len(v.ending) == 0 {
+		return b
+	}
+	return enc.AppendList(b, v.ending, appendEnding)
 }
 
 func (v *logValue) read(b []byte) error {
@@ -100,6 +105,11 @@ func (v *logValue) read(b []byte) error {
 	if len(r.Rest()) > 0 {
 		v.reading = readTablePositions(r)
 	}
+	if len(r.Rest()) > 0 {
+		for range r.Count(1) {
+			v.ending = append(v.ending, readEnding(r))
+		}
+	}
 	for i, id := range ids {
 		v.lanes[id] = lanes[i]
 	}
@@ -117,7 +127,6 @@ func (o *logReader) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ [
 	o.followed = map[int64]bool{}
 	o.topics = map[laneID]string{}
 	o.noted = laneID{}
-	o.ended = nil
 	var e Event
 	var truncates []Event
 	for _, d := range deltas {
@@ -139,10 +148,8 @@ func (o *logReader) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ [
 			return nil, false, err
 		}
 	}
-	for i := range o.ended {
-		if err := o.broadcast(&o.ended[i]); err != nil {
-			return nil, false, err
-		}
+	if err := o.endSnapshots(); err != nil {
+		return nil, false, err
 	}
 	o.origins.set(o.lanes)
 	o.warnOfMergedServers()
@@ -154,6 +161,9 @@ func (o *logReader) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ [
 	}
 	if at := expiryAt(c.Now); len(o.requested) > 0 && (o.wake == plan.NoWake || at < o.wake) {
 		o.wake = at // the expiry of what the mover is about to remember
+	}
+	if len(o.ending) > 0 {
+		o.wake = c.Now + 1 // expire then restores the timer of the key changes
 	}
 	return o.append(nil), true, nil
 }

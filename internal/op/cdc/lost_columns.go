@@ -42,11 +42,13 @@ type ChangeTask interface {
 }
 
 // WatchColumns makes a finished plan notice the columns that the events of the given sources, by ID, cease to have. The
-// tasks of these sources must implement ChangeTask, and have a decoder.
+// tasks of these sources must implement ChangeTask, and have a decoder. It also tells the tables what the snapshots of
+// these sources mean.
 func WatchColumns(p *plan.Plan, sources map[string]ChangeSource) {
 	if len(sources) == 0 {
 		return
 	}
+	awaitSnapshots(p, sources)
 	slot := len(p.Exchanges)
 	for _, s := range p.Sources {
 		source, ok := sources[s.ID]

@@ -16,9 +16,9 @@ import (
 // A connector takes a new snapshot when it has lost its place in the database's log. No event then deletes the rows that
 // the database has deleted meanwhile. A snapshot can also have a filter, so only the user knows what a missing row means.
 //
-// The log sees a new snapshot begin and end. After the events of the batch in which it ends, the table visits all its
-// rows. One that is older than the snapshot is deleted or stops the run, depending on debezium.Snapshots. The same goes
-// for the older events that a lagging partition delivers afterwards.
+// The log sees a new snapshot begin and end: see also endSnapshots. After the events of the batch in which it ends, the
+// table visits all its rows. One that is older than the snapshot is deleted or stops the run, depending on
+// debezium.Snapshots. The same goes for older events that arrive afterwards.
 
 // snapshotRun describes consecutive rows of one snapshot in one task. The log needs only the first of them.
 type snapshotRun struct {
@@ -63,8 +63,7 @@ func (o *logReader) noteSnapshot(e *Event) {
 	}
 	o.reading = o.reading.without(e.Table, at.Log)
 	if e.Snapshots != debezium.PartialSnapshots {
-		end := &snapshotEnd{origin: e.Origin, whole: e.Snapshots == debezium.WholeSnapshots}
-		o.ended = append(o.ended, notice{turn: endOfBatch, table: e.Table, at: at, snapshot: end})
+		o.addEnding(e, at)
 	}
 }
 

@@ -4,9 +4,11 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/format/debezium"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // snapshotOf returns the rows of a snapshot of PostgreSQL. Its time is its LSN.
@@ -104,4 +106,58 @@ func TestTheLastSnapshotOfAnEarlierReleaseIsChecked(t *testing.T) {
 	insert.Snapshots = debezium.WholeSnapshots
 	x.apply(insert)
 	x.expect("map[a:second c:new]")
+}
+
+// awaiting makes the store wait for the partitions of its source, which has a setting.
+func (x *store) awaiting(kind debezium.Snapshots) {
+	awaitSnapshots(&plan.Plan{Computation: plan.Computation{Exchanges: x.exchanges}}, map[string]ChangeSource{"": {Snapshots: kind}})
+}
+
+// applyNext runs a batch a second after the previous one. isRead says that it reads all partitions to their ends.
+func (x *store) applyNext(isRead bool, events ...Event) {
+	x.t.Helper()
+	x.now = max(x.now, int64(time.Hour)) + int64(time.Second)
+	x.through = 1
+	if isRead {
+		x.through = x.now - int64(plan.ReadMargin)
+	}
+	x.apply(events...)
+}
+
+func TestASnapshotEndsOnceAllPartitionsAreRead(t *testing.T) {
+	second := snapshotOf(50, "second", "b", "a")
+	second[0].Origin.Partition.Number = 1
+	for _, kind := range []debezium.Snapshots{debezium.UnknownSnapshots, debezium.WholeSnapshots} {
+		x := newStore(t)
+		x.awaiting(kind)
+		x.applyNext(true, snapshotOf(10, "first", "a", "b")...)
+		x.applyNext(false, second[1])
+		x.applyNext(false)
+		x.expect("map[a:second b:first]")
+		x.applyNext(true, second[0])
+		x.expect("map[a:second b:second]")
+		if len(x.timers["t.log"]) > 0 {
+			t.Error("the log still has a timer")
+		}
+	}
+}
+
+func TestASettingAppliesToASnapshotThatIsEnding(t *testing.T) {
+	for kind, want := range map[debezium.Snapshots]string{
+		debezium.UnknownSnapshots: "map[a:second b:first]",
+		debezium.PartialSnapshots: "map[a:second b:first]",
+		debezium.WholeSnapshots:   "map[a:second]",
+	} {
+		x := newStore(t)
+		x.stopped = new([]error)
+		x.awaiting(debezium.UnknownSnapshots)
+		x.applyNext(true, snapshotOf(10, "first", "a", "b")...)
+		x.applyNext(false, snapshotOf(50, "second", "a")...)
+		x.awaiting(kind)
+		x.applyNext(true)
+		x.expect(want)
+		if len(*x.stopped) > 0 != (kind == debezium.UnknownSnapshots) {
+			t.Errorf("with the setting %d, the errors are %v", kind, *x.stopped)
+		}
+	}
 }

@@ -35,6 +35,7 @@ type store struct {
 	states    map[string]rowMap
 	timers    map[string]map[string]int64
 	now       int64
+	through   int64 // see batch.Batch.ReadThrough
 	// withoutServers drops the server of each event, as the releases up to semantics version 5 did.
 	withoutServers bool
 	warnings       []plan.Warning
@@ -66,7 +67,8 @@ func (x *store) check(err error) {
 // apply runs a batch. Each run of events from one partition is a task.
 func (x *store) apply(events ...Event) {
 	x.t.Helper()
-	tc := &plan.TaskContext{Batch: &batch.Batch{Time: time.Unix(0, x.now)}, Stage: 1, State: func(name string) state.Reader { return x.states[name] }}
+	b := &batch.Batch{Time: time.Unix(0, x.now), ReadThrough: x.through}
+	tc := &plan.TaskContext{Batch: b, Stage: 1, State: func(name string) state.Reader { return x.states[name] }}
 	x.task, x.writes = tc, nil
 	for range x.exchanges {
 		d := new(plan.Deltas)

@@ -92,7 +92,7 @@ const userTimerPause = 100 * time.Millisecond
 // pauseOf returns the pause for a state whose timers in batch time produce results, and 0 for any other.
 func pauseOf(st *plan.State) time.Duration {
 	switch {
-	case st.FollowsClock:
+	case st.FollowsClock, st.Polls:
 		return clockPause
 	case st.UserTimers && st.Clock == plan.ClockBatch:
 		return userTimerPause
