@@ -7,6 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/timefmt"
 )
 
 // Warning is a sign that the pipeline misreads its input although no row is rejected. No result depends on it.
@@ -50,8 +51,21 @@ type Fields struct {
 	// have the header of their chunk. Otherwise Missing gets its result followed by the record's topic.
 	Header func(*batch.Record) []string
 
+	// Used describes the fields of JSON or CSV whose values a pipeline in SQL or YAML uses, for an upgrade.
+	Used []UsedField
+	// InEvents says that those are the columns of change events.
+	InEvents bool
+
 	// Key lists the fields that are read from the records' keys; nil if there are none.
 	Key *Fields
+}
+
+// UsedField is a field of the records' values.
+type UsedField struct {
+	Path string
+	// Times is the format of a timestamp or a date, or of an array of those. It is nil for other types.
+	Times  *timefmt.Format
+	IsDate bool
 }
 
 // HiddenField is a record property, such as the offset, that hides a field with the same name in the data.

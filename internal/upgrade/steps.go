@@ -6,4 +6,5 @@ import "slices"
 var steps = slices.Concat(
 	valueSteps, sourceSteps, initialSteps, stateSteps, sinkSteps, sinkDefaultSteps, decodingSteps, clockSteps, retentionSteps,
 	avroSteps,
+	readingSteps,
 )

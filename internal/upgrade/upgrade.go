@@ -42,6 +42,8 @@ type Store struct {
 	DefinitionWith func(sum uint64) (*plan.Definition, error)
 	// Plan is the user's pipeline, compiled as for a new store but with the store's adopted types. It may have been edited.
 	Plan *plan.Plan
+
+	samples map[string][]object // see sampleOf
 }
 
 // Finding names the stored results that today's rules compute differently, or may. The names are those of the stored

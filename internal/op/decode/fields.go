@@ -4,8 +4,11 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/timefmt"
+	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -21,6 +24,9 @@ func FieldsOf(format *catalog.Format, columns rel.SourceColumns) (f plan.Fields)
 			addField(&f, format, catalog.DataName(c.Name))
 			if declared := format.SQL[c.Name]; declared != nil && declared.Default != nil {
 				f.Defaulted = append(f.Defaulted, catalog.DataName(c.Name))
+			}
+			if !c.Unused {
+				addUsedField(&f, format, c.Name)
 			}
 		case c.Origin == rel.FromRecord && catalog.IsProperty(c.Name) && !format.Plain():
 			if alias := catalog.DataPrefix + c.Name; !slices.Contains(columns.Names(), alias) {
@@ -42,4 +48,20 @@ func addField(f *plan.Fields, format *catalog.Format, path string) {
 		f.Missing = s.Missing
 		f.Header = s.Header
 	}
+}
+
+// addUsedField adds a column to f.Used if the records can be text.
+func addUsedField(f *plan.Fields, format *catalog.Format, column string) {
+	if format.Encoding != catalog.JSON && format.Encoding != catalog.CSV && format.Changes == nil {
+		return
+	}
+	field := plan.UsedField{Path: catalog.DataName(column)}
+	if c := format.SQL[column]; c != nil {
+		field.IsDate = c.Type.Elem().Plain() == sqlfunc.Date
+	}
+	if field.IsDate || format.TypeOf(column).Kind == vec.Time {
+		field.Times = cmp.Or(format.TimeFormat(field.Path), new(timefmt.Format))
+	}
+	f.Used = append(f.Used, field)
+	f.InEvents = format.Changes != nil
 }

@@ -1,6 +1,13 @@
 package values
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/tridentd/tridentd/internal/test/aged"
+	"github.com/tridentd/tridentd/txstate"
+)
 
 // Each text is 1 March to PostgreSQL, as in SELECT '2026-03-01T00:00:00+01:00'::date.
 func TestADateIsTheDayThatIsWritten(t *testing.T) {
@@ -30,4 +37,21 @@ func TestTheDatesOfAnArrayAreTheDaysThatAreWritten(t *testing.T) {
 	p := newProject(t)
 	p.write("in", `{"c":["2026-03-01T00:00:00+01:00"]}`+"\n")
 	p.expectSum(summing("c date[]", "connector = 'file', paths = 'in', format = 'json'", "to_char(c[1], 'MMDD')::int"), "301")
+}
+
+func TestAnUpgradeReadsTheDatesOfATopicAgain(t *testing.T) {
+	t.Parallel()
+	b := newBroker(t)
+	record := &kgo.Record{Topic: "rows", Value: []byte(`{"c":"2026-03-01T00:00:00+01:00"}`)}
+	check(t, b.client().ProduceSync(t.Context(), record).FirstErr())
+	source := "connector = 'kafka', brokers = '" + b.addr + "', topics = 'rows', format = 'json'"
+	pipeline := summing("c date PRIMARY KEY", source, "to_char(c, 'MMDD')::int")
+	p := newProject(t)
+	p.expectSum(pipeline, "301")
+	aged.Store(t, p.path("data/p"), "p", txstate.Semantics9, nil)
+	p.run(0, pipeline)
+	expectText(t, p.exits(0, "query", "v", "--format", "csv"), "sum\n301\n")
+	if got := aged.Corrections(t, p.path("data/p"), "p"); len(got) != 1 || got[0] != "date-offsets" {
+		t.Errorf("the corrections are %v", got)
+	}
 }
