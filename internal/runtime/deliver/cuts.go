@@ -47,6 +47,21 @@ func (l cutLog) Save(ctx context.Context, note []byte) error {
 
 func (l cutLog) IsOfEarlierRelease() bool { return l.earlier }
 
+// noCutLog is a sinkport.CutLog that keeps nothing. It serves the rows that a command writes again, which replace
+// others by their keys, and so can be repeated in other requests.
+type noCutLog struct{}
+
+func (noCutLog) Load() ([]byte, error)              { return nil, nil }
+func (noCutLog) Save(context.Context, []byte) error { return nil }
+func (noCutLog) IsOfEarlierRelease() bool           { return false }
+
+// cutFreely lets a sinkport.Cutter follow the speed of its destination in a delivery that belongs to no batch.
+func (t *target) cutFreely() {
+	if cutter, ok := sinkport.As[sinkport.Cutter](t.Sink); ok {
+		cutter.UseLog(noCutLog{})
+	}
+}
+
 // waited returns how long the target has waited so far at the request of its destination.
 func (t *target) waited() time.Duration {
 	if cutter, ok := sinkport.As[sinkport.Cutter](t.Sink); ok {

@@ -158,6 +158,9 @@ func afterTombstones(keys []sinkport.LogKey, rows *sink.Output) (*sink.Output, e
 
 // rewrite commits deliveries that belong to no batch.
 func (c *Targets) rewrite(ctx context.Context, deliveries ...delivery) error {
+	for _, d := range deliveries {
+		d.cutFreely()
+	}
 	transactions, _ := byConnection(deliveries)
 	for _, tx := range transactions {
 		if err := c.prepareAccepted(ctx, tx); err != nil {
