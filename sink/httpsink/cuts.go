@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/client/capacity"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
@@ -47,18 +49,38 @@ func (r *requestSize) tooLarge(rows int) { r.ceiling = min(r.ceiling, rows/2) }
 // note lists the requests of a batch that a new process must repeat. The service has accepted all other rows before the
 // last of them, and has seen none after it.
 type note struct {
-	Key string `json:"key"` // the idempotency key of the whole output
+	Output outputID `json:"output"`
 	// Requests has those with refused rows, which are known only by their answers, and finally the latest one.
 	Requests []piece `json:"requests"`
+}
+
+// outputID identifies the output that a note is about.
+type outputID struct {
+	Key     string `json:"key"` // the idempotency key of the whole output
+	Rows    int    `json:"rows"`
+	Time    int64  `json:"time"`    // the batch's time in Unix milliseconds
+	Service uint64 `json:"service"` // a hash of the URL, which may hold secrets
+}
+
+func (s *sender) idOf(out *sink.Output, rows int) outputID {
+	return outputID{Key: s.delivery.key, Rows: rows, Time: out.Time.UnixMilli(), Service: xxhash.Sum64String(s.cfg.URL)}
+}
+
+// continues reports whether the requests for an earlier output count for this one. The key alone does not show that. An
+// earlier release's batch keeps its key even if its rows change. An abandoned batch can be planned again with the same
+// rows, and with a later time, for a service that has none of them.
+func (o outputID) continues(earlier outputID) bool {
+	return o.Key == earlier.Key && o.Rows == earlier.Rows && (o.Time == earlier.Time || o.Service == earlier.Service)
 }
 
 // UseLog implements sinkport.Cutter.
 func (s *sender) UseLog(log sinkport.CutLog) { s.log = log }
 
-// resume begins the delivery of an output with a number of rows, after the requests that the log shows as finished.
-func (s *sender) resume(rows int) error {
+// resume begins the delivery of an output, after the requests that the log shows as finished.
+func (s *sender) resume(output outputID) error {
 	d := &s.delivery
-	if s.log == nil || rows <= firstRows {
+	d.output = output
+	if s.log == nil || output.Rows <= firstRows {
 		return nil
 	}
 	encoded, err := s.log.Load()
@@ -72,7 +94,7 @@ func (s *sender) resume(rows int) error {
 				fmt.Errorf("the stored note of the sink's requests: %w", err), "restore a savepoint")
 		}
 	}
-	if saved.Key == d.key {
+	if output.continues(saved.Output) {
 		d.recorded = saved.Requests
 	}
 	for _, p := range slices.Backward(d.recorded) {
@@ -82,6 +104,10 @@ func (s *sender) resume(rows int) error {
 	hasSmallRequests := 0 < s.cfg.MaxRows && s.cfg.MaxRows <= firstRows
 	hasUnrecordedCuts := len(d.recorded) == 0 && s.log.IsOfEarlierRelease()
 	d.measures = !hasSmallRequests && !hasUnrecordedCuts
+	d.inDoubt = d.planned
+	if hasUnrecordedCuts {
+		d.inDoubt = output.Rows
+	}
 	return nil
 }
 
@@ -104,7 +130,7 @@ func (s *sender) plan(ctx context.Context, rows int) error {
 func (s *sender) record(ctx context.Context, next piece) error {
 	d := &s.delivery
 	requests := append(slices.DeleteFunc(slices.Clone(d.recorded), d.isAccepted), next)
-	encoded, err := json.Marshal(note{Key: d.key, Requests: requests})
+	encoded, err := json.Marshal(note{Output: d.output, Requests: requests})
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
@@ -193,5 +194,75 @@ func TestARequestThatIsPostponedIsRepeatedUnchanged(t *testing.T) {
 				t.Errorf("the requests are %v", s.all)
 			}
 		})
+	}
+}
+
+func TestTheAnswerToARepeatedRequestShowsNoSpeed(t *testing.T) {
+	for _, cause := range []string{"retry", "crash", "earlier release"} {
+		s := serve(t)
+		s.answer = func(n int, w http.ResponseWriter) bool {
+			if n == 1 { // the service applies it nevertheless
+				w.WriteHeader(http.StatusGatewayTimeout)
+			}
+			return true
+		}
+		target := JSON[int](s.URL)
+		out := batchOf(t, target, 1, numbers(4000)...)
+		log := &memoryLog{earlier: cause == "earlier release"}
+		k := start(t, target, log, 4000)
+		if err := send(t, k, out); batch.KindOf(err) != batch.Transient {
+			t.Fatal(err)
+		}
+		if cause != "retry" {
+			k = start(t, target, log, firstRows)
+		}
+		if err := send(t, k, out); err != nil {
+			t.Fatal(err)
+		}
+		if sender, _ := sinkport.As[*sender](k); sender.size.rows() != firstRows {
+			t.Errorf("%s: the next request has %d rows", cause, sender.size.rows())
+		}
+	}
+}
+
+func TestANoteDoesNotApplyToOtherOutputWithItsKey(t *testing.T) {
+	for name, c := range map[string]struct {
+		rows  int
+		later time.Duration
+	}{
+		"planned again": {5000, time.Second},
+		"fewer rows":    {1500, 0},
+	} {
+		log := new(memoryLog)
+		before := JSON[int](serve(t).URL)
+		if err := send(t, start(t, before, log, firstRows), batchOf(t, before, 1, numbers(5000)...)); err != nil {
+			t.Fatal(err)
+		}
+		s := serve(t)
+		target := JSON[int](s.URL)
+		out := batchOf(t, target, 1, numbers(c.rows)...)
+		out.Time = out.Time.Add(c.later)
+		if err := send(t, start(t, target, log, firstRows), out); err != nil {
+			t.Fatal(err)
+		}
+		if got := takenNumbers(t, s); !slices.Equal(got, numbers(c.rows)) {
+			t.Errorf("%s: the service has %d rows", name, len(got))
+		}
+	}
+}
+
+func TestABatchThatIsPlannedAgainKeepsItsRequestsForTheSameService(t *testing.T) {
+	s := serve(t)
+	target := JSON[int](s.URL)
+	out := batchOf(t, target, 1, numbers(5000)...)
+	log := new(memoryLog)
+	for _, rows := range []int64{firstRows, 1234} {
+		if err := send(t, start(t, target, log, rows), out); err != nil {
+			t.Fatal(err)
+		}
+		out.Time = out.Time.Add(time.Second)
+	}
+	if got := takenNumbers(t, s); !slices.Equal(got, numbers(5000)) {
+		t.Errorf("the service has %d rows", len(got))
 	}
 }

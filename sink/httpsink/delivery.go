@@ -24,6 +24,10 @@ type delivery struct {
 	planned  int     // the number of rows that are pending or answered
 	measures bool    // the cuts follow the service's speed, and are recorded
 	recorded []piece // note.Requests
+	output   outputID
+	// inDoubt is the end of the rows that the service may have applied in an earlier attempt. It can answer their
+	// repetition from memory, which says nothing about its speed.
+	inDoubt int
 }
 
 // piece is a half-open range of positions in an output.
@@ -91,7 +95,7 @@ func (s *sender) sendPieces(ctx context.Context, header http.Header, out *sink.O
 	d := &s.delivery
 	whole := piece{0, len(rows)}
 	if d.planned == 0 {
-		if err := s.resume(len(rows)); err != nil {
+		if err := s.resume(s.idOf(out, len(rows))); err != nil {
 			return err
 		}
 	}
@@ -109,9 +113,15 @@ func (s *sender) sendPieces(ctx context.Context, header http.Header, out *sink.O
 		}
 		header.Set(KeyHeader, key)
 		size := p.To - p.From
-		switch status, err := s.request(ctx, header, s.body(rows[p.From:p.To])); {
+		status, err := s.request(ctx, header, s.body(rows[p.From:p.To]))
+		if s.mayBeApplied {
+			d.inDoubt = max(d.inDoubt, p.To)
+		}
+		switch {
 		case err == nil:
-			s.size.accepted(size, s.took)
+			if p.From >= d.inDoubt {
+				s.size.accepted(size, s.took)
+			}
 			d.pending = d.pending[:last]
 		case size > 1 && s.halves(status):
 			if status == http.StatusRequestEntityTooLarge {

@@ -49,6 +49,8 @@ type sender struct {
 	took      time.Duration // the duration of the last request
 	notBefore time.Time     // from the Retry-After header of the last failed request
 	waited    time.Duration // the sum of all waits for notBefore
+	// mayBeApplied is set if the service may have applied an attempt at the last request that has failed.
+	mayBeApplied bool
 }
 
 // New returns a sink. It does not connect.
@@ -169,11 +171,16 @@ func (s *sender) body(rows []row) []byte {
 // status is 0 without a response.
 func (s *sender) request(ctx context.Context, header http.Header, body []byte) (status int, err *batch.Error) {
 	first := time.Now()
+	s.mayBeApplied = false
 	for {
 		began := time.Now()
 		status, err = s.attempt(ctx, header, body)
 		s.took = time.Since(began)
-		isPostponed := err != nil && err.Kind == batch.Transient && time.Until(s.notBefore) > 0
+		isTransient := err != nil && err.Kind == batch.Transient
+		if isTransient && status != http.StatusTooManyRequests {
+			s.mayBeApplied = true
+		}
+		isPostponed := isTransient && time.Until(s.notBefore) > 0
 		if !isPostponed || s.notBefore.Sub(first) > patience {
 			return status, err
 		}
