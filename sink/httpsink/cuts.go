@@ -20,26 +20,37 @@ import (
 // This file chooses the rows of each request. The idempotency key of a request names its rows, so a choice that depends
 // on the service's speed is recorded before the request is sent.
 
-// firstRows is the size of a request until the service has shown its speed. It is also the least size that a
-// measurement can give, so a smaller batch is always one request, and needs no record.
+// firstRows is the size of a request until the service has shown its speed. A batch that has no more rows is
+// always one request, and needs no record.
 const firstRows = 1000
+
+// probeRows is the size of one request that shows how much of a slow service's time is overhead. Requests grow beyond
+// capacity.Short only if most of it is. Otherwise firstRows may be all that the service manages.
+const probeRows = 100
 
 // requestSize is the number of rows that the service is expected to manage in one request.
 type requestSize struct {
 	pace    capacity.Pace
-	ceiling int // half the rows of the smallest request that was refused as too large
+	probed  bool // the service has accepted a request of at most probeRows
+	ceiling int  // half the rows of the smallest request that was refused as too large
 }
 
 func newRequestSize() requestSize {
 	// A request that is too large may time out in each attempt, so it grows cautiously.
-	pace := capacity.Pace{Size: firstRows, Least: firstRows, Growth: 2, Slack: 1.25}
+	pace := capacity.Pace{Size: firstRows, Least: probeRows, Growth: 2, Slack: 1.25}
 	return requestSize{pace: pace, ceiling: math.MaxInt}
 }
 
-func (r *requestSize) rows() int { return max(min(int(r.pace.Size), r.ceiling), firstRows) }
+func (r *requestSize) rows() int {
+	if r.pace.Size < firstRows && !r.probed {
+		return probeRows
+	}
+	return max(min(int(r.pace.Size), r.ceiling), firstRows)
+}
 
 func (r *requestSize) accepted(rows int, took time.Duration) {
 	r.pace.Delivered(int64(rows), took, capacity.Short)
+	r.probed = r.probed || rows <= probeRows
 }
 
 func (r *requestSize) timedOut() { r.pace.Size = firstRows }
@@ -62,8 +73,9 @@ type outputID struct {
 	Service uint64 `json:"service"` // a hash of the URL, which may hold secrets
 }
 
-func (s *sender) idOf(out *sink.Output, rows int) outputID {
-	return outputID{Key: s.delivery.key, Rows: rows, Time: out.Time.UnixMilli(), Service: xxhash.Sum64String(s.cfg.URL)}
+func (s *sender) idOf(out *sink.Output) outputID {
+	service := xxhash.Sum64String(s.cfg.URL)
+	return outputID{Key: s.delivery.key, Rows: int(out.Count), Time: out.Time.UnixMilli(), Service: service}
 }
 
 // continues reports whether the requests for an earlier output count for this one. The key alone does not show that. An
@@ -112,11 +124,16 @@ func (s *sender) resume(output outputID) error {
 }
 
 // plan makes the next rows of an output pending.
-func (s *sender) plan(ctx context.Context, rows int) error {
+func (s *sender) plan(ctx context.Context, w *window) (err error) {
 	d := &s.delivery
+	rows := d.output.Rows
 	next := piece{d.planned, rows}
 	if d.measures {
 		next.To = min(next.From+min(s.size.rows(), cmp.Or(s.cfg.MaxRows, rows)), rows)
+		next, err = w.shorten(next)
+		if err != nil {
+			return err
+		}
 		if err := s.record(ctx, next); err != nil {
 			return err
 		}

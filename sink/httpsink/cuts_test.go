@@ -266,3 +266,48 @@ func TestABatchThatIsPlannedAgainKeepsItsRequestsForTheSameService(t *testing.T)
 		t.Errorf("the service has %d rows", len(got))
 	}
 }
+
+func TestRequestsToASlowServiceGrowOnlyIfItsTimeIsOverhead(t *testing.T) {
+	for name, c := range map[string]struct {
+		overhead, perRow time.Duration
+		least, most      int
+	}{
+		"time for each row": {0, 2900 * time.Microsecond, firstRows, firstRows},
+		"overhead":          {2 * time.Second, 0, 20 * firstRows, 1000 * firstRows},
+	} {
+		size := newRequestSize()
+		largest := 0
+		for range 20 {
+			rows := size.rows()
+			largest = max(largest, rows)
+			size.accepted(rows, c.overhead+time.Duration(rows)*c.perRow)
+		}
+		if largest > c.most || size.rows() < c.least {
+			t.Errorf("%s: requests have had up to %d rows, and the next has %d", name, largest, size.rows())
+		}
+	}
+}
+
+func TestRequestsGrowUnderARateLimit(t *testing.T) {
+	for _, status := range []int{http.StatusTooManyRequests, http.StatusServiceUnavailable} {
+		t.Run(http.StatusText(status), func(t *testing.T) {
+			t.Parallel()
+			s := serve(t)
+			s.answer = func(n int, w http.ResponseWriter) bool {
+				if n == 1 {
+					w.Header().Set("Retry-After", "1")
+					w.WriteHeader(status)
+				}
+				return n > 1
+			}
+			target := JSON[int](s.URL)
+			k := start(t, target, new(memoryLog), firstRows)
+			if err := send(t, k, batchOf(t, target, 1, numbers(firstRows)...)); err != nil {
+				t.Fatal(err)
+			}
+			if sender, _ := sinkport.As[*sender](k); sender.size.rows() <= firstRows {
+				t.Errorf("the next request has %d rows", sender.size.rows())
+			}
+		})
+	}
+}

@@ -47,12 +47,6 @@ func (p piece) cut(size int) (all []piece) {
 	return all
 }
 
-// row is a record and its origin.
-type row struct {
-	*sink.Record
-	partition batch.Partition
-}
-
 // refuse notes that the service does not take a record.
 func (d *delivery) refuse(position int, answer *batch.Error) {
 	cause := answer.Err.Error()
@@ -88,20 +82,18 @@ func (s *sender) sendEach(ctx context.Context, header http.Header, out *sink.Out
 // halves a request that has timed out, because the service may have applied it, and would not recognize the keys of the
 // halves.
 func (s *sender) sendPieces(ctx context.Context, header http.Header, out *sink.Output) error {
-	rows := make([]row, 0, out.Count)
-	for p, r := range out.All() {
-		rows = append(rows, row{r, p})
-	}
+	w := openWindow(out)
+	defer w.close()
 	d := &s.delivery
-	whole := piece{0, len(rows)}
+	whole := piece{0, int(out.Count)}
 	if d.planned == 0 {
-		if err := s.resume(s.idOf(out, len(rows))); err != nil {
+		if err := s.resume(s.idOf(out)); err != nil {
 			return err
 		}
 	}
-	for len(d.pending) > 0 || d.planned < len(rows) {
+	for len(d.pending) > 0 || d.planned < whole.To {
 		if len(d.pending) == 0 {
-			if err := s.plan(ctx, len(rows)); err != nil {
+			if err := s.plan(ctx, w); err != nil {
 				return err
 			}
 		}
@@ -112,8 +104,12 @@ func (s *sender) sendPieces(ctx context.Context, header http.Header, out *sink.O
 			key = fmt.Sprintf("%s.%d-%d", d.key, p.From+1, p.To)
 		}
 		header.Set(KeyHeader, key)
-		size := p.To - p.From
-		status, err := s.request(ctx, header, s.body(rows[p.From:p.To]))
+		rows, unread := w.get(p)
+		if unread != nil {
+			return unread
+		}
+		size := len(rows)
+		status, err := s.request(ctx, header, s.body(rows))
 		if s.mayBeApplied {
 			d.inDoubt = max(d.inDoubt, p.To)
 		}
@@ -133,7 +129,7 @@ func (s *sender) sendPieces(ctx context.Context, header http.Header, out *sink.O
 			d.refuse(p.From, err)
 			d.pending = d.pending[:last]
 		case size == 1:
-			return err.At(rows[p.From].partition, rows[p.From].Offset)
+			return err.At(rows[0].partition, rows[0].Offset)
 		case timedOut(status, err):
 			s.size.timedOut()
 			return adviseFewerRows(err, status, size)
@@ -158,11 +154,16 @@ func adviseFewerRows(err *batch.Error, status, rows int) *batch.Error {
 		longer = phrase.Of("raise the sink's %s", phrase.Option("timeout").InGo("httpsink.Target.Timeout"))
 	}
 	const usualRows = 100
-	fewer := strconv.Itoa(max(min(rows/10, usualRows), 1))
-	maxRows := phrase.Option("max_rows", fewer).InGo("httpsink.Target.MaxRows(" + fewer + ")")
+	maxRows := maxRowsOption(min(rows/10, usualRows))
 	return phrase.Advise(err, phrase.Of("check the service; if it needs more time for these %d rows, %s, or %s on the "+
 		"sink and start again; the latter resends them under new idempotency keys, which repeats any "+
 		"that the service has already applied", rows, longer, phrase.Set(maxRows)))
+}
+
+// maxRowsOption names the setting that limits a request to some rows, and to at least one.
+func maxRowsOption(rows int) phrase.Setting {
+	text := strconv.Itoa(max(rows, 1))
+	return phrase.Option("max_rows", text).InGo("httpsink.Target.MaxRows(" + text + ")")
 }
 
 // skips reports whether sending continues after a single record was answered with a status.

@@ -107,13 +107,8 @@ func (s *sender) Send(ctx context.Context, out *sink.Output) error {
 
 const changeRemedy = "change the output or the service so that the request is accepted"
 
-// Streamer implements sink.Streamer. A batch whose requests have several rows must be in memory.
-func (s *sender) Streamer() sink.Streamer {
-	if s.cfg.PerRecord {
-		return s
-	}
-	return nil
-}
+// Streamer implements sink.Streamer.
+func (s *sender) Streamer() sink.Streamer { return s }
 
 func (s *sender) Close(context.Context) error {
 	s.client.CloseIdleConnections()
@@ -177,10 +172,11 @@ func (s *sender) request(ctx context.Context, header http.Header, body []byte) (
 		status, err = s.attempt(ctx, header, body)
 		s.took = time.Since(began)
 		isTransient := err != nil && err.Kind == batch.Transient
-		if isTransient && status != http.StatusTooManyRequests {
+		isPostponed := isTransient && time.Until(s.notBefore) > 0
+		isRateLimit := status == http.StatusTooManyRequests || isPostponed && status == http.StatusServiceUnavailable
+		if isTransient && !isRateLimit {
 			s.mayBeApplied = true
 		}
-		isPostponed := isTransient && time.Until(s.notBefore) > 0
 		if !isPostponed || s.notBefore.Sub(first) > patience {
 			return status, err
 		}
