@@ -174,14 +174,23 @@ func (s hashSink) Claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, 
 	return p, err
 }
 
+// Streamer implements sink.Streamer.
+func (s *hashSink) Streamer() sink.Streamer { return s }
+
 // Prepare implements sink.Sink.
 func (s hashSink) Prepare(ctx context.Context, out *sink.Output) error {
+	if out.Stream != nil {
+		return s.t.Prepare(ctx, keyedStream(out))
+	}
 	last, _ := s.lastOfEachKey(out)
 	return s.t.Prepare(ctx, last)
 }
 
 // Screen implements sink.Screener. It refuses the rows whose key is null.
-func (s hashSink) Screen(ctx context.Context, out *sink.Output, _ int) ([]sink.Refusal, error) {
+func (s hashSink) Screen(ctx context.Context, out *sink.Output, limit int) ([]sink.Refusal, error) {
+	if out.Stream != nil {
+		return s.t.Screen(ctx, keyedStream(out), limit)
+	}
 	last, refused := s.lastOfEachKey(out)
 	if len(refused) > 0 {
 		return refused, nil
@@ -189,7 +198,28 @@ func (s hashSink) Screen(ctx context.Context, out *sink.Output, _ int) ([]sink.R
 	return nil, s.t.Prepare(ctx, last)
 }
 
-// lastOfEachKey returns a copy of out with only the last record of each key, as a sink.Table requires. Records without
+// keyedStream returns a copy of a streamed output whose records have the keys that a table needs. Their keys may not fit
+// in memory, so a key can occur more than once, and commitScript applies its last record.
+func keyedStream(out *sink.Output) *sink.Output {
+	keyed := *out
+	keyed.Stream = sink.NewStream(func(yield func(sink.Part) bool) error {
+		for part := range out.Pieces() {
+			part.Records = slices.Clone(part.Records)
+			for i, r := range part.Records {
+				if r.Value != nil {
+					part.Records[i].Key = r.Value
+				}
+			}
+			if !yield(part) {
+				break
+			}
+		}
+		return out.Err()
+	})
+	return &keyed
+}
+
+// lastOfEachKey returns a copy of out with only the last record of each key, so that fewer are sent. Records without
 // a valid key stay in the copy. Those that are not deletes are also returned as refusals.
 func (s hashSink) lastOfEachKey(out *sink.Output) (_ *sink.Output, refused []sink.Refusal) {
 	type place struct{ part, record int }

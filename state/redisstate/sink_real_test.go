@@ -12,6 +12,23 @@ import (
 )
 
 func TestSinkAppliesTheLastRecordOfEachKey(t *testing.T) {
+	t.Run("in memory", func(t *testing.T) {
+		appliesTheLastRecord(t, func(out *sink.Output) *sink.Output { return out })
+	})
+	t.Run("streamed", func(t *testing.T) {
+		appliesTheLastRecord(t, func(out *sink.Output) *sink.Output {
+			streamed := *out
+			streamed.Parts = nil
+			streamed.Stream = sink.NewStream(func(yield func(sink.Part) bool) error {
+				out.Pieces()(yield)
+				return nil
+			})
+			return &streamed
+		})
+	})
+}
+
+func appliesTheLastRecord(t *testing.T, present func(*sink.Output) *sink.Output) {
 	type row struct {
 		Name codec.Null[string]
 		N    int
@@ -38,14 +55,17 @@ func TestSinkAppliesTheLastRecordOfEachKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close(ctx)
+	if !sink.Streams(s) {
+		t.Fatal("the sink takes no stream")
+	}
 	if _, err := s.Claim(ctx, 1); err != nil {
 		t.Fatal(err)
 	}
-	if refused, err := s.(sink.Screener).Screen(ctx, out, 10); err != nil || len(refused) != 1 || refused[0].Index != 4 {
+	if refused, err := s.(sink.Screener).Screen(ctx, present(out), 10); err != nil || len(refused) != 1 || refused[0].Index != 4 {
 		t.Fatalf("refused %v (%v), want the row without a key", refused, err)
 	}
 	out.Parts[1].Records = out.Parts[1].Records[:2]
-	if err := s.Prepare(ctx, out); err != nil {
+	if err := s.Prepare(ctx, present(out)); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Commit(ctx); err != nil {

@@ -56,23 +56,27 @@ if held[1] ~= ARGV[1] or held[2] ~= ARGV[2] then return 'claimed' end
 if (held[3] or '0') ~= ARGV[6] or (held[4] or '0') ~= ARGV[7] then return 'lost' end
 `
 
-// commitScript applies a staged list of alternating fields and values. An empty value deletes its field. ARGV[5] is the
-// expected length of the list.
+// commitScript applies a staged list of alternating fields and values. An empty value deletes its field, and the last
+// value of a field wins. ARGV[5] is the expected length of the list.
 const commitScript = checkClaim + `
 local n = redis.call('LLEN', KEYS[3])
 if n ~= tonumber(ARGV[5]) or redis.call('HLEN', KEYS[1]) ~= tonumber(redis.call('HGET', KEYS[4], 'rows') or '0') then return 'lost' end
 for i = 0, n - 1, 2000 do
-  local part, set, gone = redis.call('LRANGE', KEYS[3], i, i + 1999), {}, {}
-  for j = 1, #part, 2 do
+  local part, set, gone, deleted = redis.call('LRANGE', KEYS[3], i, i + 1999), {}, {}, {}
+  for j = #part - 1, 1, -2 do
     if part[j + 1] == '' then
       gone[#gone + 1] = part[j]
-    else
+      deleted[part[j]] = deleted[part[j]] or j
+    end
+  end
+  for j = 1, #part, 2 do
+    if j > (deleted[part[j]] or 0) then
       set[#set + 1] = part[j]
       set[#set + 1] = part[j + 1]
     end
   end
-  if #set > 0 then redis.call('HSET', KEYS[1], unpack(set)) end
   if #gone > 0 then redis.call('HDEL', KEYS[1], unpack(gone)) end
+  if #set > 0 then redis.call('HSET', KEYS[1], unpack(set)) end
 end
 redis.call('DEL', KEYS[3])
 redis.call('HSET', KEYS[2], 'txid', ARGV[3], 'chain', ARGV[4])

@@ -60,7 +60,7 @@ func derivedBytes(space *spill.Space) int64 {
 
 var wholeOutput = spill.Content{
 	What:   "the batch's output, which this sink takes only as a whole,",
-	Remedy: spill.SmallerBatches + ", or use a file, Kafka or SQL sink",
+	Remedy: spill.SmallerBatches + ", or use a built-in sink",
 }
 
 // inMemory gives a delivery all its records at once, unless its target takes a stream.
