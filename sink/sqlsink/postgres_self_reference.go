@@ -45,13 +45,36 @@ func (s *search) applyTogether(ctx context.Context, rows []*row) ([]*row, error)
 	if err := found.sort(ctx, s, rows); err != nil || len(found.referring) == 0 {
 		return found.invalid, err
 	}
-	n, refusal, err := s.try(ctx, found.referring, true)
-	if refusal != nil {
-		n = 0
-	}
-	left := slices.Concat(found.invalid, found.referring[n:])
+	written, err := s.writeMost(ctx, found.referring)
+	left := slices.Concat(found.invalid, without(found.referring, written))
 	sorting.Stable(left, func(a, b *row) int { return cmp.Compare(a.index, b.index) })
 	return left, err
+}
+
+// writeMost writes rows in one statement. If that fails, it leaves out those that refer to a missing row, and then also
+// the deletions, to which another row may still refer. It returns the rows that it has written.
+func (s *search) writeMost(ctx context.Context, rows []*row) ([]*row, error) {
+	n, refusal, err := s.try(ctx, rows, true)
+	if refusal == nil || err != nil {
+		return rows[:n], err
+	}
+	dangling, err := s.dangling(ctx, rows)
+	if err != nil {
+		return nil, err
+	}
+	anchored := without(rows, dangling)
+	upserts := slices.DeleteFunc(slices.Clone(anchored), func(r *row) bool { return r.deletes })
+	for _, fewer := range [][]*row{anchored, upserts} {
+		if len(fewer) == len(rows) || len(fewer) == 0 {
+			continue
+		}
+		rows = fewer
+		n, refusal, err = s.try(ctx, rows, true)
+		if refusal == nil || err != nil {
+			return rows[:n], err
+		}
+	}
+	return nil, nil
 }
 
 // triage has the rows that a table has not accepted in pieces.

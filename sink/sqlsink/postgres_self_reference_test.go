@@ -4,6 +4,7 @@ package sqlsink
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -70,4 +71,53 @@ func TestABadRowDoesNotTakeACycleWithIt(t *testing.T) {
 	if err != nil || len(refused) != 1 || refused[0].Index != 10 {
 		t.Errorf("got %v, %v, want only the bad row to be refused", refused, err)
 	}
+}
+
+func TestABadReferenceDoesNotTakeACycleWithIt(t *testing.T) {
+	t.Parallel()
+	const desks = "CREATE TABLE desks (name text PRIMARY KEY); ALTER TABLE t ADD FOREIGN KEY (name) REFERENCES desks;"
+	for name, c := range map[string]struct {
+		statements string
+		bad        []string
+	}{
+		"to the table":     {"", []string{`{"id":-1,"boss":-2}`, `{"id":-2,"boss":-3}`}},
+		"to another table": {desks, []string{`{"id":-1,"name":"none"}`}},
+		"a second index":   {"CREATE UNIQUE INDEX ON t (name)", []string{`{"id":-1,"boss":-2}`}},
+		"to a deleted row": {"INSERT INTO t VALUES (-1, NULL), (-2, -1)", []string{`delete {"id":-1}`}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			const rows = 200
+			// The sequence counts the rows of all statements, also of those that fail.
+			p, s := staff(t, `CREATE SEQUENCE tried; CREATE FUNCTION tried() RETURNS trigger LANGUAGE plpgsql AS
+				$$BEGIN PERFORM nextval('tried'); RETURN NEW; END$$;
+				CREATE TRIGGER tried BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION tried();`+c.statements)
+			values := slices.Clone(c.bad)
+			for i := range rows {
+				values = append(values, fmt.Sprintf(`{"id":%d,"boss":%d}`, i, (i+1)%rows))
+			}
+			refused, err := s.Screen(t.Context(), output(1, values...), len(values))
+			if err != nil || len(refused) != len(c.bad) || refused[len(refused)-1].Index != len(c.bad)-1 {
+				t.Fatalf("%d rows are refused (%v), want only the first %d", len(refused), err, len(c.bad))
+			}
+			if p.rows(t, fmt.Sprintf("SELECT (last_value < %d)::text FROM tried", 10*rows)) != "true" {
+				t.Error("the rows of the cycle were tried one by one")
+			}
+		})
+	}
+}
+
+func TestATableThatCannotBeReadDoesNotEndTheSearch(t *testing.T) {
+	t.Parallel()
+	_, s := staff(t, "CREATE TABLE desks (name text PRIMARY KEY); ALTER TABLE t ADD FOREIGN KEY (name) REFERENCES desks;")
+	search := &search{Sink: s}
+	must(t, s.in(t.Context(), func(tx *transaction) error {
+		search.tx = tx
+		must(t, tx.exec(t.Context(), "SAVEPOINT "+beforePiece))
+		unreadable := outgoingKey{Parent: "missing", From: []string{"name"}, To: []string{"name"}}
+		if _, err := search.references(t.Context(), unreadable, nil); err != nil {
+			return err
+		}
+		return tx.exec(t.Context(), "SELECT 1")
+	}))
 }
