@@ -92,3 +92,27 @@ func TestTheSchemaBytesHasNoLength(t *testing.T) {
 		}
 	}
 }
+
+func TestAMissingTokenFileIsRetriedOnceItHasWorked(t *testing.T) {
+	server := schematest.New(t)
+	id := server.Add("s", "AVRO", avroText)
+	path := filepath.Join(t.TempDir(), "token")
+	r, err := New(Config{URLs: []string{server.URL}, TokenFile: path})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []batch.Kind{batch.Permanent, batch.Transient} {
+		if _, err := r.AvroSubject("s", avroText, false).Head(t.Context()); err == nil || batch.KindOf(err) != want {
+			t.Errorf("%v, want the kind %v", err, want)
+		}
+		if err := os.WriteFile(path, []byte("token"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := r.avroNumbered(t.Context(), id); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.Remove(path); err != nil {
+			t.Fatal(err)
+		}
+	}
+}

@@ -167,7 +167,7 @@ func (r *Registry) connect() error {
 // authorize adds the configured headers and the credentials to a request.
 func (r *Registry) authorize(req *http.Request) error {
 	if r.cfg.User != "" {
-		password, err := secret(r.cfg.Password, "password_file", r.cfg.PasswordFile)
+		password, err := r.secret(r.cfg.Password, "password_file", r.cfg.PasswordFile)
 		if err != nil {
 			return err
 		}
@@ -176,7 +176,7 @@ func (r *Registry) authorize(req *http.Request) error {
 	for name, text := range r.cfg.Headers { // order: a header is a map too
 		req.Header.Set(name, text)
 	}
-	token, err := secret(r.cfg.Token, "token_file", r.cfg.TokenFile)
+	token, err := r.secret(r.cfg.Token, "token_file", r.cfg.TokenFile)
 	token = strings.TrimSpace(token)
 	if token != "" {
 		req.Header.Set("Authorization", "Bearer "+token)
@@ -185,13 +185,17 @@ func (r *Registry) authorize(req *http.Request) error {
 }
 
 // secret returns the line in the file that a setting names, or text if there is no such file.
-func secret(text, setting, path string) (string, error) {
+func (r *Registry) secret(text, setting, path string) (string, error) {
 	if path == "" {
 		return text, nil
 	}
 	b, err := os.ReadFile(path)
 	if err != nil {
-		return "", batch.NewError(batch.Permanent, batch.CodeConfiguration, "schema registry",
+		kind := batch.Permanent
+		if r.accepted.Load() { // the file may be in the middle of a renewal
+			kind = batch.Transient
+		}
+		return "", batch.NewError(kind, batch.CodeConfiguration, "schema registry",
 			fmt.Errorf("%s: %w", setting, err), "name a file that can be read")
 	}
 	return strings.TrimRight(string(b), "\r\n"), nil
