@@ -44,6 +44,9 @@ func EncodedKey[T, K any](t Target[T], key func(T) K, format KeyFormat[K]) Targe
 	}
 	t.key = func(v T) ([]byte, error) { return encode(nil, key(v)) }
 	t.cfg.KeyFormat = format.Describe()
+	if described, ok := format.(interface{ DescribeKey() string }); ok {
+		t.cfg.KeyFormat = described.DescribeKey()
+	}
 	t.topicField = unexported.New(sinkport.TopicTarget{Topic: t.cfg.Topic, KeyFormat: t.cfg.KeyFormat})
 	t.keyHead = head
 	t.cfg.Keyless = false

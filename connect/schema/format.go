@@ -107,6 +107,14 @@ func (f Format[T]) KeyWriter(topic string) (codec.Encode[T], codec.Head, error) 
 	return f.writer(topic, "-key")
 }
 
+// DescribeKey is like Describe, for the keys that KeyWriter encodes. Keys with equal descriptions have equal bytes.
+func (f Format[T]) DescribeKey() string {
+	if avro, ok := f.form.(*avroForm[T]); ok && f.registry != nil && avro.schema.IsBare() {
+		return f.Describe() + " without length" // earlier releases wrote the length, and a tombstone would miss those keys
+	}
+	return f.Describe()
+}
+
 func (f Format[T]) writer(topic, suffix string) (codec.Encode[T], codec.Head, error) {
 	if err := f.Err(); err != nil {
 		return nil, nil, err
