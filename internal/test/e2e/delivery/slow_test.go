@@ -315,6 +315,30 @@ CREATE TABLE hook WITH (connector = 'http', url = '%s') AS %s;`
 	}
 }
 
+// No batch can divide a window, so each sink must take all its rows at once.
+func TestOneLargeWindowReachesASlowDestination(t *testing.T) {
+	const pipeline = `pipeline: slow
+sources:
+  in: {file: {paths: [in.jsonl]}, decode: json, types: {k: string, at: timestamp}, time: {field: at, lateness: 0s}}
+streams: {daily: {from: in, steps: [{window: {tumbling: 1d}}, {group_by: [k]}, {aggregate: {n: count()}}]}}
+`
+	for name, destination := range map[string]func(*testing.T) slowDestination{
+		"postgres": func(t *testing.T) slowDestination { return toTable(t, "postgres", tableSink) },
+		"sqlite":   func(t *testing.T) slowDestination { return toTable(t, "sqlite", tableSink) },
+		"redis":    func(t *testing.T) slowDestination { return toHash(t, hashSink) },
+		"kafka":    toTopic,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			d := destination(t)
+			j := e2e.NewJob(t, nil, pipeline+strings.Replace(d.yaml, "from: in", "from: daily", 1))
+			const twoDays = 2 * 24 * 60
+			j.Put("in.jsonl", e2e.Lines(append(busyHour(slowKeys(), 0), timedRecord("last", twoDays))...))
+			drainWithAKill(t, untilCaughtUp(j), d)
+		})
+	}
+}
+
 // wholeBatches is a target whose sink is the user's own, and cannot divide a batch.
 type wholeBatches struct{ sizes *[]int64 }
 
