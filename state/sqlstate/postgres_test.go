@@ -21,3 +21,5 @@ func TestChangedTablePostgres(t *testing.T) {
 		"CREATE TABLE suite (window_start timestamptz, name character(3), n int, PRIMARY KEY (window_start, name))":  "character(3)",
 	})
 }
+
+func TestRefillKeepsEndedSessionsPostgres(t *testing.T) { refillKeepsEndedSessions(t, server(t)) }

@@ -3,9 +3,12 @@ package sqlstate
 import (
 	"context"
 	"errors"
+	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
@@ -125,3 +128,40 @@ func TestNoKey(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 }
+
+// refillKeepsEndedSessions refills a table of sessions in which the earliest start is that of one that is still stored.
+func refillKeepsEndedSessions(t *testing.T, p place) {
+	schema := sinktest.TableSchema()
+	schema.Key = slices.Insert(schema.Key, 1, state.Column{Name: "window_end", Type: "timestamp"})
+	k := p.open(schema)
+	_, err := k.Claim(t.Context(), 1)
+	must(t, err)
+	session := func(name, start, end string) *sink.Record {
+		key := fmt.Sprintf(`{"window_start":"2026-03-01T%s:00Z","window_end":"2026-03-01T%sZ","name":%q`, start, end, name)
+		return &sink.Record{Key: []byte(key + "}"), Value: []byte(key + `,"n":1}`)}
+	}
+	refill := func(r sink.Refill, rows ...*sink.Record) {
+		r.Rows = func(yield func(*sink.Record, error) bool) {
+			for _, row := range rows {
+				if !yield(row, nil) {
+					return
+				}
+			}
+		}
+		must(t, k.Refill(t.Context(), r))
+	}
+	long := session("long", "09:00", "12:00:00")
+	refill(sink.Refill{Progress: sink.Progress{Txid: 1, Epoch: 1}, Keep: sink.NoTimestamp},
+		session("early", "08:00", "11:30:00"), long, session("ended", "09:10", "10:59:59.5"),
+		session("at the bound", "09:20", "11:00:00"), session("later", "09:30", "11:00:00.5"))
+
+	hour := func(n int) int64 { return time.Date(2026, 3, 1, n, 0, 0, 0, time.UTC).UnixNano() }
+	refill(sink.Refill{Progress: sink.Progress{Txid: 2, Epoch: 1}, Keep: hour(9), KeepEnded: hour(11)}, long)
+	names, err := sqldb.Texts(p.db().QueryContext(t.Context(), "SELECT name FROM suite ORDER BY name"))
+	must(t, err)
+	if want := []string{"early", "ended", "long"}; !slices.Equal(names, want) {
+		t.Errorf("the table has %q, want %q", names, want)
+	}
+}
+
+func TestRefillKeepsEndedSessionsSQLite(t *testing.T) { refillKeepsEndedSessions(t, sqliteFile(t)) }
