@@ -55,8 +55,8 @@ type Config struct {
 	Upsert bool
 	// AllowEqualKeys lets such a row wait in the table tridentd_keys until the other is deleted.
 	AllowEqualKeys bool
-	// IgnoreOtherSinks lets the sink share its table with another whose keys it cannot match. A deletion by either can then
-	// remove a row that the other still has. Otherwise a claim fails.
+	// IgnoreOtherSinks lets the sink share its table with another although only one has Upsert, or their keys cannot be
+	// matched. A deletion by either can then remove a row that the other still has. Otherwise a claim fails.
 	IgnoreOtherSinks bool
 	// IgnoreHiddenRows lets a refill or a change of keys leave the rows that row-level security hides. Otherwise they fail
 	// if it can hide any.

@@ -60,7 +60,7 @@ func (s *Sink) newKeyLog() keyLog {
 	return keyLog{sink: s, table: table, holders: s.cfg.Table, warned: map[string]bool{}}
 }
 
-// openKeyLog creates keysTable if the sink needs it. A sink without the permissions works without it.
+// openKeyLog creates keysTable if the sink needs it. Without the permissions, the sink works until it needs an entry.
 func (s *Sink) openKeyLog(ctx context.Context, t *shape) (l keyLog, err error) {
 	l = s.newKeyLog()
 	if len(t.styles) == 0 {
@@ -82,30 +82,31 @@ func (s *Sink) openKeyLog(ctx context.Context, t *shape) (l keyLog, err error) {
 	}
 	l.usable = err == nil
 	if !l.usable && s.db.Failure("", err).Code == batch.CodeUnauthorized {
-		if s.oftenMerges(t.columns) {
-			l.warn(untracked, "remedy", l.remedy())
+		if s.needsForms(t.columns) {
+			return l, l.untracked()
 		}
 		return l, nil
 	}
 	return l, err
 }
 
-const untracked = "the table can take different keys for equal, and the user may not write " + keysTable +
-	", so one row may replace or delete another"
+// untracked returns the error of a sink that needs keysTable and may not write it.
+func (l *keyLog) untracked() *batch.Error {
+	return batch.NewError(batch.Permanent, batch.CodeUnauthorized, "sql sink",
+		fmt.Errorf("table %s can take different keys for equal, and the user may not write %s, so one row could replace or delete another",
+			l.sink.cfg.Table, keysTable), l.remedy())
+}
 
-// plainTypes matches the types in which different keys are equal only if the stream mixes numbers and text, or pads them.
-var plainTypes = regexp.MustCompile(`^(text|character varying|bytea|boolean|smallint|integer|bigint)\b`)
+// styledTypes matches the types for which a text has several usual forms.
+var styledTypes = regexp.MustCompile(`^(uuid|numeric|date|timestamp|bpchar|character\()`)
 
-// oftenMerges reports whether the key's types make it worth a warning if the sink cannot track spellings.
-func (s *Sink) oftenMerges(columns []Column) bool {
-	return slices.ContainsFunc(columns, func(c Column) bool {
-		if !slices.Contains(s.cfg.Key, c.Name) {
-			return false
-		}
-		if s.cfg.holdsState() {
-			return strings.HasPrefix(c.BaseType(), "timestamp") && !strings.HasPrefix(c.Name, "window_")
-		}
-		return s.cfg.Upsert && (c.Folds || !plainTypes.MatchString(c.BaseType()))
+// needsForms reports whether the stream has text for a key that has several usual forms. Without keysTable, a later run
+// could take another form for the usual one, and would not notice that it replaces rows.
+func (s *Sink) needsForms(columns []Column) bool {
+	return s.cfg.Upsert && slices.ContainsFunc(columns, func(c Column) bool {
+		field := s.cfg.Types[c.Name]
+		isText := slices.Contains([]string{"", "any", "string"}, field.Kind) && !styledTypes.MatchString(field.Postgres)
+		return isText && slices.Contains(s.cfg.Key, c.Name) && styledTypes.MatchString(c.BaseType())
 	})
 }
 
@@ -280,10 +281,10 @@ func (s *search) readEntries(ctx context.Context, keys []*sharedKey) (err error)
 	return rows.Err()
 }
 
-// checkKeyLog reports missing permissions, and the rows that wait. Both are warnings, because a run works regardless.
+// checkKeyLog reports missing permissions, and the rows that wait.
 func (s *Sink) checkKeyLog(ctx context.Context, subject string, columns []Column) []doctor.Finding {
 	l := s.newKeyLog()
-	if _, ok := s.dialect.(postgres); ok && s.oftenMerges(columns) {
+	if _, ok := s.dialect.(postgres); ok && s.needsForms(columns) {
 		var allowed bool
 		err := s.db.QueryRowContext(ctx, `SELECT coalesce(bool_and(has_table_privilege(to_regclass($1), p)),
 	(SELECT has_schema_privilege(relnamespace, 'CREATE') FROM pg_class WHERE oid = to_regclass($2)))
@@ -292,7 +293,7 @@ FROM unnest(ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE']) p`, l.name(), sqldb.Q
 			return []doctor.Finding{doctor.Of(subject, s.failure("checking permissions", err))}
 		}
 		if !allowed {
-			return []doctor.Finding{{Level: doctor.Warn, Subject: subject, Code: batch.CodeUnauthorized, Text: untracked, Remedy: l.remedy()}}
+			return []doctor.Finding{doctor.Of(subject, l.untracked())}
 		}
 	}
 	if n, err := l.countWaiting(ctx); err == nil && n > 0 {

@@ -83,9 +83,6 @@ func TestMirrorWorksWithoutItsKeyLog(t *testing.T) {
 	must(t, claimed(t, admin, "t", nil, "k").Close(t.Context()))
 	admin.exec(t, "GRANT ALL ON t, tridentd_sinks TO "+user)
 	s := p.mirror(t)
-	if text := checked(t, s.cfg); !strings.Contains(text, "may not write tridentd_keys") {
-		t.Errorf("doctor says %s", text)
-	}
 	screen(t, s, `{"k":"a","v":1}`)
 	_, definition, ok := strings.Cut(screen(t, s, `{"k":"A","v":2}`)[0], "DELETE on it: ")
 	if !ok {
@@ -93,12 +90,63 @@ func TestMirrorWorksWithoutItsKeyLog(t *testing.T) {
 	}
 	admin.exec(t, definition+"; GRANT SELECT, INSERT, UPDATE, DELETE ON tridentd_keys TO "+user)
 	s = p.mirror(t)
-	if strings.Contains(checked(t, s.cfg), "tridentd_keys") {
-		t.Error("doctor still asks for permissions")
-	}
 	expectRefusals(t, s, offer{`{"k":"A","v":2}`, ""})
 	screen(t, s, "delete a")
 	admin.expect(t, "SELECT k || '=' || v FROM t", "A=2")
+}
+
+// withoutKeyLog returns a user who may write a table with a key of some type, and may not write tridentd_keys.
+func withoutKeyLog(t *testing.T, column string) (admin, p place, grant func(err error)) {
+	admin = server(t)
+	p, user := admin.user(t)
+	admin.exec(t, "CREATE TABLE t (k "+column+" PRIMARY KEY, v integer)")
+	must(t, claimed(t, admin, "t", nil, "k").Close(t.Context()))
+	admin.exec(t, "GRANT ALL ON t, tridentd_sinks TO "+user)
+	return admin, p, func(err error) {
+		t.Helper()
+		_, definition, ok := strings.Cut(batch.RemedyOf(err), "DELETE on it: ")
+		if !ok || batch.KindOf(err) != batch.Permanent {
+			t.Fatalf("the sink does not stop with the remedy: %v", err)
+		}
+		admin.exec(t, definition+"; GRANT SELECT, INSERT, UPDATE, DELETE ON tridentd_keys TO "+user)
+	}
+}
+
+func TestTextForAUUIDNeedsTheKeyLog(t *testing.T) {
+	_, p, grant := withoutKeyLog(t, "uuid")
+	typed := p.opened(t, func(c *Config) {
+		c.Upsert = true
+		c.Types = map[string]FieldType{"k": {Kind: "string", Postgres: "uuid"}}
+	})
+	_, err := typed.Claim(t.Context(), 1)
+	must(t, err)
+
+	s := p.opened(t, func(c *Config) { c.Upsert = true })
+	if text := checked(t, s.cfg); !strings.Contains(text, "may not write tridentd_keys") {
+		t.Errorf("doctor says %s", text)
+	}
+	_, err = s.Claim(t.Context(), 1)
+	grant(err)
+	if text := checked(t, s.cfg); strings.Contains(text, "tridentd_keys") {
+		t.Errorf("doctor still says %s", text)
+	}
+	_, err = s.Claim(t.Context(), 1)
+	must(t, err)
+	const id = "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11"
+	expectRefusals(t, s, offer{`{"k":"` + id + `","v":1}`, ""})
+	expectRefusals(t, s, offer{`{"k":"` + strings.ToUpper(id) + `","v":2}`, "key k: "})
+}
+
+func TestAnUnusualKeyNeedsTheKeyLog(t *testing.T) {
+	admin, p, grant := withoutKeyLog(t, "integer")
+	s := p.mirror(t)
+	screen(t, s, `{"k":"1","v":1}`)
+	const unusual = `{"k":"02","v":2}`
+	_, err := s.Screen(t.Context(), output(2, unusual), 10)
+	grant(err)
+	admin.expect(t, "SELECT v FROM t", "1")
+	expectRefusals(t, p.mirror(t), offer{unusual, ""})
+	admin.expect(t, "SELECT v FROM t ORDER BY k", "1 2")
 }
 
 func TestStateRefusesTimesThatPostgresMerges(t *testing.T) {

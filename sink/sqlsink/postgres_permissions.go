@@ -51,7 +51,7 @@ func (p *setupPlanner) grantPermissions(ctx context.Context) error {
 	if p.cfg.holdsState() && !site.createsTemp { // for the keys of a refill
 		p.grant([]string{"TEMPORARY"}, "DATABASE "+p.quote(site.database), true)
 	}
-	// The sink can work without keysTable, so ask for these grants only if an administrator is needed anyway.
+	// Most sinks can work without keysTable, so ask for these grants only if an administrator is needed anyway.
 	tracksKeys := p.cfg.Upsert || p.cfg.holdsState()
 	if tracksKeys && (len(p.grants) > 0 || p.locked) {
 		return p.grantOnOwnTable(ctx, site.keys, p.sink.keysDefinition(), false, "SELECT", "INSERT", "UPDATE", "DELETE")

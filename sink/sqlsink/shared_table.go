@@ -1,6 +1,7 @@
 package sqlsink
 
 import (
+	"cmp"
 	"context"
 	"path/filepath"
 	"slices"
@@ -87,8 +88,9 @@ func (s *Sink) sharesRowsWith(o *Sink) bool {
 	return s.hasRowsOf(o) && (s.cfg.deletes() || o.cfg.deletes()) && s.cfg.Dialect == nil
 }
 
-// meetEarlier makes the sink share a transaction with the earlier sinks that write the same rows. It fails if their
-// keys cannot be matched, and warns if one of them could delete a row of the other for any other reason.
+// meetEarlier makes the sink share a transaction with the earlier sinks that write the same rows. It fails if one that
+// upserts could delete a row of the other unnoticed. It warns of deletions that the user's own condition selects, and of
+// those at which the run would stop.
 func (s *Sink) meetEarlier() error {
 	if s.met {
 		return nil
@@ -104,7 +106,7 @@ func (s *Sink) meetEarlier() error {
 		if s.cfg.IgnoreOtherSinks || other.cfg.IgnoreOtherSinks {
 			continue
 		}
-		if err := s.checkKeysMatch(other); err != nil {
+		if err := cmp.Or(s.checkBothMirror(other), s.checkKeysMatch(other)); err != nil {
 			return err
 		}
 		deletesColumns := (s.cfg.deletes() || other.cfg.deletes()) && !sameNames(s.cfg.Columns, other.cfg.Columns)
@@ -152,23 +154,49 @@ func (s *Sink) remedyForSharing(other *Sink) string {
 	return ""
 }
 
+// sharedTableCause takes two sinks, their table and a reason.
+const sharedTableCause = "sinks %s and %s write table %s, and one could delete a row that the other still has, because %s"
+
+// ignoringOthers says how to accept sharedTableCause.
+func (s *Sink) ignoringOthers() string {
+	return s.cfg.enabling("ignore_other_sinks", "IgnoreOtherSinks") + " on one of them"
+}
+
+// checkBothMirror fails if one of two sinks of a table upserts, and the runtime cannot look its deletions up in the rows of
+// the other.
+func (s *Sink) checkBothMirror(other *Sink) error {
+	isPartition := func(t *shape) bool { return t.relation != t.identity }
+	areApart := isPartition(&s.shape) && isPartition(&other.shape) && s.shape.relation != other.shape.relation
+	if areApart || s.mirrorsRowsOf(other) || !s.cfg.Upsert && !other.cfg.Upsert {
+		return nil
+	}
+	reason := "they do not both upsert by the same key"
+	switch {
+	case s.cfg.Dialect != nil:
+		reason = "sinks of that dialect cannot share rows"
+	case s.cfg.Deletes || other.cfg.Deletes:
+		reason = "one deletes by a condition"
+	}
+	return configError("join them in one sink; or, if they never share a row, "+s.ignoringOthers(),
+		sharedTableCause, other.cfg.Sink, s.cfg.Sink, s.cfg.Table, reason)
+}
+
 // checkKeysMatch fails if two sinks share rows, and the table can take keys of theirs for equal that the runtime takes for
 // different. A deletion by one would then remove a row that the other still has.
 func (s *Sink) checkKeysMatch(other *Sink) error {
 	if !s.mirrorsRowsOf(other) {
 		return nil
 	}
-	const cause = "sinks %s and %s write table %s, and one could delete a row that the other still has, because %s"
-	ignore := s.cfg.enabling("ignore_other_sinks", "IgnoreOtherSinks") + " on one of them"
+	ignore := s.ignoringOthers()
 	for _, i := range s.shape.key {
 		name := s.cfg.Columns[i]
 		if s.shape.columns[i].Folds {
 			return configError("if both spell each "+name+" alike, or they never share a key, "+ignore+"; otherwise join them in one sink",
-				cause, other.cfg.Sink, s.cfg.Sink, s.cfg.Table, "column "+name+" takes different spellings for equal")
+				sharedTableCause, other.cfg.Sink, s.cfg.Sink, s.cfg.Table, "column "+name+" takes different spellings for equal")
 		}
 		if !s.matchesValues(s.shape.columns[i], s.cfg.Types[name], other.cfg.Types[name]) {
 			return configError("give "+name+" the same type in both; or, if they never share a key, "+ignore,
-				cause, other.cfg.Sink, s.cfg.Sink, s.cfg.Table, "they have different types for "+name)
+				sharedTableCause, other.cfg.Sink, s.cfg.Sink, s.cfg.Table, "they have different types for "+name)
 		}
 	}
 	return nil

@@ -166,10 +166,6 @@ func (s *search) settle(k *sharedKey) {
 		}
 	}
 	for _, r := range k.rows {
-		if !r.regular && !s.keys.usable {
-			s.keys.warn("keys are written in several forms, and the sink cannot track which of them the table takes for equal, "+
-				"so one row may replace another", "key", r.spelling, "remedy", s.keys.remedy())
-		}
 		switch {
 		case r == holder && !r.deletes:
 			k.writer = r
@@ -272,7 +268,7 @@ func (s *search) saveSpellings(ctx context.Context, keys []*sharedKey) error {
 	keys = slices.DeleteFunc(keys, func(k *sharedKey) bool {
 		return len(k.listed)+len(k.entries) == 0 && (k.writer == nil || !folds) || k.writer != nil && k.writer.out
 	})
-	if len(keys) == 0 || !s.keys.usable {
+	if len(keys) == 0 {
 		return nil
 	}
 	rows := make([]*row, len(keys))
@@ -300,6 +296,9 @@ func (s *search) saveSpellings(ctx context.Context, keys []*sharedKey) error {
 		for _, spelling := range slices.Sorted(maps.Keys(k.entries)) {
 			changes = append(changes, keyEntry{StoredKey: now, Spelling: spelling, Record: k.entries[spelling]})
 		}
+	}
+	if len(changes) > 0 && !s.keys.usable {
+		return s.keys.untracked()
 	}
 	return s.keys.write(ctx, s.tx, changes...)
 }

@@ -102,8 +102,8 @@ func (t Target[T]) CreateTable() Target[T] { t.cfg.Create = true; return t }
 // then waits until the first is deleted, and the table lacks it meanwhile. By default it is a bad record.
 func (t Target[T]) AllowEqualKeys() Target[T] { t.cfg.AllowEqualKeys = true; return t }
 
-// IgnoreOtherSinks lets the sink share its table with one whose key has another type, or by a key that ignores case. A
-// deletion by either can then remove a row that the other still has. By default the run stops.
+// IgnoreOtherSinks lets the sink share its table with another although only one upserts, or their keys differ in type or
+// ignore case. A deletion by either can then remove a row that the other still has. By default the run stops.
 func (t Target[T]) IgnoreOtherSinks() Target[T] { t.cfg.IgnoreOtherSinks = true; return t }
 
 // IgnoreHiddenRows lets a reset of the sink leave the rows that row-level security hides from its user. By default the

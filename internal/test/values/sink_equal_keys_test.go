@@ -66,3 +66,22 @@ sinks:
 		p.expectCopiedOrders("1 1")
 	}
 }
+
+func TestASinkThatUpsertsStopsBesideOneThatDoesNot(t *testing.T) {
+	t.Parallel()
+	p := newProject(t)
+	exits := p.commandsOf("p.yaml")
+	write := func(option string) {
+		p.write("p.yaml", ordersHead+`sinks:
+  a: {from: orders, sqlite: {`+ordersByCustomer+option+`}}
+  b: {from: orders, changes: new_values, sqlite: {`+ordersByCustomer+`}}
+`)
+	}
+	p.createOrdersTable("text")
+	p.changeOrders("1.csv", "1,ann,open")
+	write("")
+	expectText(t, exits(exitConfiguration, runToEnd), "sinks a and b", "do not both upsert", "ignore_other_sinks")
+	write(", ignore_other_sinks: true")
+	exits(0, runToEnd)
+	p.expectCopiedOrders("1")
+}
