@@ -101,7 +101,7 @@ func (s *script) reportQueries() {
 		}
 		s.binder.Report.Streams = append(s.binder.Report.Streams, plan.Remark{What: q.Name, Says: kind})
 		s.warnOfLostZeros(q)
-		s.warnOfMergedKeys(q)
+		s.refuseMergedKeys(q)
 		if clockReads.Finds(q.root) {
 			s.binder.DependsOnBatches(q.label(), "its rows are those for the timestamp of the last batch")
 		}
@@ -148,15 +148,16 @@ func (s *script) noteOrderOfText(q *query) {
 	}
 }
 
-// warnOfMergedKeys warns of a Redis sink that appends by a jsonb. Its fields have the content of the document, which the
+// refuseMergedKeys refuses a Redis sink that appends by a jsonb. Its fields have the content of the document, which the
 // readers of existing hashes rely on.
-func (s *script) warnOfMergedKeys(q *query) {
+func (s *script) refuseMergedKeys(q *query) {
 	if !q.sink || q.target.Connector != "redis" || q.target.Output().Upsert {
 		return
 	}
 	key := q.target.Settings.Get("key").Texts()
 	if len(key) == 1 && q.target.SQLTypes[key[0]] == sqlfunc.JSONB {
-		s.binder.Warn(`%s has one entry for the keys 1 and "1", because %s is a jsonb; cast it to text to keep them apart`,
+		hint := "cast it to text to keep them apart, or take its content with " + key[0] + " #>> '{}'"
+		s.binder.Add(q.target.Settings.Get("key").At, hint, `%s would have one entry for the keys 1 and "1", because %s is a jsonb`,
 			q.label(), key[0])
 	}
 }

@@ -258,16 +258,21 @@ func FuzzSQL(f *testing.F) {
 	})
 }
 
-func TestWarningOfDocumentsAsKeysInRedis(t *testing.T) {
+func TestDocumentsAsKeysInRedisAreRefused(t *testing.T) {
 	const sink = "CREATE TABLE s WITH (connector = 'redis', url = 'redis://127.0.0.1', hash = 'h', key = 'k') AS "
 	for query, want := range map[string]bool{
 		"SELECT to_jsonb(url) AS k, 1 AS n FROM clicks":                                  true,
 		"SELECT to_jsonb(url)::text AS k, 1 AS n FROM clicks":                            false,
+		"SELECT to_jsonb(url) #>> '{}' AS k, 1 AS n FROM clicks":                         false,
 		"SELECT coalesce(to_jsonb(url), '0') AS k, count(*) AS n FROM clicks GROUP BY 1": false,
 	} {
-		warnings := strings.Join(compileSQL(t, sink+query).Report.Warnings, "\n")
-		if got := strings.Contains(warnings, `one entry for the keys 1 and "1"`); got != want {
-			t.Errorf("%s: the warnings are %q", query, warnings)
+		if !want {
+			compileSQL(t, sink+query)
+			continue
+		}
+		_, err := Parse("p.sql", []byte(sqlTables+sink+query), pipeline.Options{})
+		if err == nil || !strings.Contains(err.Error(), `one entry for the keys 1 and "1"`) {
+			t.Errorf("%s: the error is %v", query, err)
 		}
 	}
 }
