@@ -1,6 +1,7 @@
 package waiting
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -32,7 +33,8 @@ func TestNewWindowsAreFilledWithTheStateAfterThem(t *testing.T) {
 	s.send(input{"invoices": {event{1, "a", minute(0)}, event{2, "a", minute(1)}, event{4, "a", minute(2)}}})
 	s.text = version(", {window: {count: 2}}, {aggregate: {id: sum(id)}, emit: closed}")
 	for _, offer := range s.offers(nil) {
-		if len(offer.Plan.Losses) > 0 {
+		keepsTotals := slices.Contains(offer.Args, "--accept")
+		if hasLoss := len(offer.Plan.Losses) > 0; hasLoss != keepsTotals {
 			t.Errorf("migrate %s loses %v", offer.Args, offer.Plan.Losses)
 		}
 	}
@@ -51,7 +53,7 @@ func TestAFillFromAYoungerStateIsALoss(t *testing.T) {
 	s := newSite(t)
 	s.name, s.text = "billing.yaml", yamlWith(yamlTotal("totals", "invoices"))
 	s.read(input{"invoices": {event{500, "a", minute(0)}}})
-	s.text = yamlWith(perKey, yamlTotal("totals", "invoices"))
+	s.check(s.migrate(yamlWith(perKey, yamlTotal("totals", "invoices")), "--start-empty", "per_key"))
 	s.read(input{"invoices": {event{28, "a", minute(1)}}})
 
 	if got := losses(s, yamlWith(perKey, yamlTotal("totals", "per_key"))); len(got) != 1 || got[0].Name != "totals" {

@@ -42,6 +42,10 @@ func (r reminder) after(filters int) reminder {
 	return r
 }
 
+func startingEmpty(state string) engine.Migration {
+	return engine.Migration{StartEmpty: []string{state}}
+}
+
 // remind starts a site at which invoice 1 waits for ofA, and invoice 2 for ofB.
 func (s *site) remind(program func(*engine.Pipeline)) {
 	s.program = program
@@ -88,7 +92,7 @@ func TestUnnamedJoinsKeepTheirRows(t *testing.T) {
 	t.Run("a new join in front", func(t *testing.T) {
 		s := newSite(t)
 		s.remind(s.reminders(0, ofA, ofB))
-		s.check(s.deploy(s.reminders(0, reminder{sink: "third", takes: "c", wait: 60}, ofA, ofB)))
+		s.check(s.deploy(s.reminders(0, reminder{sink: "third", takes: "c", wait: 60}, ofA, ofB), startingEmpty("anti_join_2.join")))
 		s.expectReminders()
 		s.expect("the sink third", s.written("third", "id"))
 	})
@@ -100,7 +104,7 @@ func TestAnUnnamedJoinGetsNoRowsOfARemovedOne(t *testing.T) {
 	s.check(s.deploy(s.reminders(0, ofB)))
 	third := reminder{sink: "third", takes: "c", wait: 60}
 	s.check(s.deploy(s.reminders(2, ofB)))
-	s.check(s.deploy(s.reminders(0, ofB, third)))
+	s.check(s.deploy(s.reminders(0, ofB, third), startingEmpty("anti_join_4.join")))
 	s.bill(nil, nil, 1000)
 	s.expect("the sink second", s.written("second", "id"), "2")
 	s.expect("the sink third", s.written("third", "id"))
