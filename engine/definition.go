@@ -28,6 +28,7 @@ type trail struct {
 	storedRows bool   // an updating stream starts here, at the rows of state
 	inserts    bool   // an updating stream starts here, at values that are never retracted
 	passesAll  bool   // the operator is known to take or to forward each value
+	newValues  bool   // the new versions of changing rows start here, as plain values
 }
 
 // downstream returns the trail of a stream that an operator derives from t.
@@ -102,6 +103,14 @@ func (t *trail) states() (names []string) {
 	return names
 }
 
+// hasVersions reports whether a value at the end of the trail can be a new version of an earlier one.
+func (t *trail) hasVersions() bool {
+	if t == nil {
+		return false
+	}
+	return t.newValues || t.updatesOf != "" || slices.ContainsFunc(t.from, (*trail).hasVersions)
+}
+
 // defineFlow adds a sink or a named operator to the definition, together with the sources that feed it.
 func (p *Pipeline) defineFlow(t *trail, name, text string) {
 	paths, _ := t.paths()
@@ -142,6 +151,9 @@ func (p *Pipeline) definition() *plan.Definition {
 	d.ShadowedColumns = map[string][]string{}
 	for _, s := range p.sinks {
 		d.ShadowedColumns[s.plan.Name] = s.shadowed
+		if s.isKeyedTopic && !s.upsert && s.trail.hasVersions() {
+			d.KeyedSinks = append(d.KeyedSinks, s.plan.Name)
+		}
 	}
 	d.Reads = map[string][]string{}
 	for i := range p.defined {

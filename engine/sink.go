@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/probe"
+	"github.com/tridentd/tridentd/internal/base/unexported"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/internal/op/sinkorder"
@@ -129,6 +130,10 @@ type sinkDef struct {
 	rows, table string
 	// tableKey is plan.SinkTraits.TableKey.
 	tableKey []string
+	// sqlTable is plan.SinkTraits.Table.
+	sqlTable string
+	// isKeyedTopic says that it writes records with keys to Kafka.
+	isKeyedTopic bool
 	// indivisible says why slots cannot deliver its output; nil if they can.
 	indivisible error
 	// shadowed is the result of hive.Shadowed. It is nil unless the sink writes files.
@@ -139,7 +144,7 @@ type sinkDef struct {
 func (p *Pipeline) sinkTraits() map[string]plan.SinkTraits {
 	all := map[string]plan.SinkTraits{}
 	for _, s := range p.sinks {
-		traits := plan.SinkTraits{Rows: s.rows, KeyedByRecord: s.upsert, TableKey: s.tableKey}
+		traits := plan.SinkTraits{Rows: s.rows, KeyedByRecord: s.upsert, TableKey: s.tableKey, Table: s.sqlTable}
 		shares := func(o *sinkDef) bool { return o != s && o.table == s.table }
 		if s.table != "" && slices.ContainsFunc(p.sinks, shares) {
 			traits.SharedRows = s.rows
@@ -157,6 +162,9 @@ func addSink[T any](p *Pipeline, name string, target Target[T]) *sinkDef {
 		}
 	}
 	def := &sinkDef{plan: &plan.Sink{Name: name, Describe: target.Describe()}, tableKey: sinkport.TableKeyOf(target)}
+	topic, _ := unexported.Of[sinkport.TopicTarget](target)
+	def.isKeyedTopic = topic.HasKey
+	_, def.sqlTable, _ = sinkport.SQLTableOf(target)
 	open := func(name string, env plan.Env) (sink.Sink, error) {
 		env.Upsert = def.upsert
 		return target.Open(p.name, name, env)

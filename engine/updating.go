@@ -199,7 +199,9 @@ func NewValues[T any](u Updating[T]) Stream[T] {
 	for _, from := range u.producers {
 		u.s.p.report.dependsOnBatches(new("new values of "+from.name), perBatchEvents)
 	}
-	return convert(u.s, func(r identified[T]) T { return r.Row })
+	values := convert(u.s, func(r identified[T]) T { return r.Row })
+	values.trail.newValues = len(u.producers) > 0
+	return values
 }
 
 // convert is a Map that cannot fail and is not a step of the plan.

@@ -84,9 +84,8 @@ func changesOf[T any](
 		o.upserts = true
 		windows := slices.ContainsFunc(u.producers, func(p *producer) bool { return p.windowed })
 		own := upsert.Install(o.e, o.rowsSchema(columns, rows), upsert.Operator{Windows: windows, AppendOnly: len(u.producers) == 0})
-		if len(u.producers) > 0 {
-			own.Clock = plan.ClockBatch // for the timers of upsert.Resend
-		} else {
+		own.Clock = plan.ClockBatch // for the timers of upsert.Resend
+		if len(u.producers) == 0 {
 			o.p.orderOf(o.e).Needs = roworder.KeyOrder
 		}
 	}
@@ -166,8 +165,8 @@ func UpsertTo[T any](u Updating[T], name string, target UpsertTarget[T]) {
 	if isTopic { // sinks share the rows of a topic as those of a table
 		def.table = "topic " + topic.Topic
 	}
-	if _, table, ok := sinkport.SQLTableOf(target); ok {
-		parts := relname.Split(table)
+	if def.sqlTable != "" {
+		parts := relname.Split(def.sqlTable)
 		def.table = strings.ToLower(parts[len(parts)-1])
 	}
 }

@@ -47,7 +47,7 @@ func EncodedKey[T, K any](t Target[T], key func(T) K, format KeyFormat[K]) Targe
 	if described, ok := format.(interface{ DescribeKey() string }); ok {
 		t.cfg.KeyFormat = described.DescribeKey()
 	}
-	t.topicField = unexported.New(sinkport.TopicTarget{Topic: t.cfg.Topic, KeyFormat: t.cfg.KeyFormat})
+	t.topicField = unexported.New(sinkport.TopicTarget{Topic: t.cfg.Topic, KeyFormat: t.cfg.KeyFormat, HasKey: true})
 	t.keyHead = head
 	t.cfg.Keyless = false
 	t.cfg.KeyHead = nil

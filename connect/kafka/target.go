@@ -90,6 +90,7 @@ func encoding[T, K any](t Target[T], key func(T) K, enc codec.Encode[T]) Target[
 	}
 	if key != nil {
 		t.key = func(v T) ([]byte, error) { return keyed(nil, key(v)) }
+		t.topicField = unexported.New(sinkport.TopicTarget{Topic: t.cfg.Topic, HasKey: true})
 	}
 	t.encode = func(v T, r *sink.Record) (err error) {
 		r.Value, err = enc(nil, v)

@@ -37,8 +37,11 @@ type Definition struct {
 	// that write rows by key, and that no state could fill. Neither is stored.
 	Complete   []string `json:"-"`
 	KeyedSinks []string `json:"-"`
-	// SinksOfOperators lists the sinks that read each join, ranking or OVER in YAML or Go, if no state of Complete depends
-	// on it. It is not stored.
+	// KeyedTables names the SQL table of each sink with a key in YAML or Go. The definitions of 2442aadc and earlier
+	// releases lack it.
+	KeyedTables map[string]string `json:"keyed_tables,omitempty"`
+	// SinksOfOperators lists the sinks that read each join, ranking, dedup or OVER in YAML or Go, if no state of Complete
+	// depends on it. It is not stored.
 	SinksOfOperators map[string][]string `json:"-"`
 	// SinkSources names the sources of each sink in YAML, which its Flow lacks. It is not stored.
 	SinkSources map[string][]string `json:"-"`

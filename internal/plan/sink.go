@@ -41,6 +41,8 @@ type SinkTraits struct {
 	// TableKey is set if the records are rows of a table, as JSON objects. A row replaces the one that has the same
 	// values in these fields. A record without a value deletes the row, and has those fields in its key.
 	TableKey []string
+	// Table is the name of its SQL table, as the pipeline spells it. It is empty for other destinations.
+	Table string
 	// OnServer says that the destination is known not to be local, so that a standby can reach it too.
 	OnServer bool
 

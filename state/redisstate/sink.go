@@ -254,15 +254,20 @@ func (s hashSink) lastOfEachKey(out *sink.Output) (_ *sink.Output, refused []sin
 
 // Target is an engine.Target that keeps the last value of each key in a hash.
 type Target[T any] struct {
+	tableKey
+
 	hash   Hash
 	encode codec.Encode[T]
 	err    error
 }
 
+type tableKey = sinkport.TableKey
+
 // Rows returns a target for the hash that the store's Key names. T is a struct, and key names the fields that identify
 // a row, as codec.JSON spells them. With engine.UpsertTo, a row that is deleted is removed from the hash.
 func Rows[T any](s Store, key ...string) Target[T] {
 	t := Target[T]{hash: Hash{Store: s, Key: slices.Clone(key)}}
+	t.tableKey = sinkport.NewTableKey(t.hash.Key)
 	fields, err := codec.Fields[T]()
 	if err == nil {
 		t.encode, err = codec.EncodeRow[T]()

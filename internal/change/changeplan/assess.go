@@ -47,6 +47,8 @@ type Facts interface {
 	// KeepsWindows reports whether a state that is filled from partial input keeps its stored rows of the incomplete
 	// windows.
 	KeepsWindows(state string) bool
+	// MayLackWindows reports whether a state with tumbling or sliding windows may have dropped some.
+	MayLackWindows(state string) bool
 	// Followers names the states of the new pipeline that are computed from the current rows of one.
 	Followers(state string) []string
 	// SinksAfter names the sinks that depend on a state of the new pipeline, and that the previous one has had too.
@@ -74,6 +76,8 @@ func Assess(c Change) *Plan {
 		a.assessDiscarded()
 		a.assessColumns()
 		a.assessRetention()
+		a.assessReopening()
+		a.assessKeyedSinks()
 	}
 	return a.plan
 }

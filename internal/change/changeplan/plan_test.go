@@ -20,6 +20,7 @@ func (waitingRows) HasInput(string) bool                { return false }
 func (waitingRows) IsDerived(string) bool               { return false }
 func (waitingRows) IsLookup(string) bool                { return false }
 func (waitingRows) KeepsWindows(string) bool            { return false }
+func (waitingRows) MayLackWindows(string) bool          { return false }
 func (waitingRows) Followers(string) []string           { return nil }
 func (waitingRows) SinksAfter(string) []string          { return nil }
 func (waitingRows) HasOtherTimers(string) bool          { return false }

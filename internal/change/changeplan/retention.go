@@ -29,3 +29,38 @@ func (a *assessor) hasFilledReader(name string) bool {
 		return isOther && !a.lacksInput(reader) && plan.ShowsReading(a.Is.State(reader), a.Is.State(name))
 	})
 }
+
+// assessReopening finds the kept states that get a new source after some of their windows have expired. That source holds
+// the watermark back, so such a window can begin again without its earlier rows. Its results then replace the right ones.
+func (a *assessor) assessReopening() {
+	for _, is := range a.Is.States {
+		name := is.Schema.Name
+		was := a.Was.State(a.Resolution.OldName(name))
+		if w := is.Schema.Window; w == nil || w.ByBatch || was == nil || !a.Resolution.Keeps(name) {
+			continue
+		}
+		source := a.addedSource(was, &is)
+		if source == "" || !a.Facts.MayLackWindows(name) {
+			continue
+		}
+		text := fmt.Sprintf("may lose the results of expired windows, also in sinks and external tables, "+
+			"because earlier rows of %s would begin those windows again; to avoid that, rebuild it", source)
+		for _, s := range a.subjectsOf(a.Is, []string{name}) {
+			a.loseResults(Loss{Subject: s, What: Windows, Text: text}, name)
+		}
+	}
+}
+
+// addedSource names a source that a state reads only after the change, or returns "".
+func (a *assessor) addedSource(was, is *plan.StateDefinition) string {
+	if len(was.Paths) == 0 { // the definition does not record them
+		return ""
+	}
+	for _, source := range plan.SourcesOf(is.Paths) {
+		isSame := func(p plan.Path) bool { return a.newSource(p.Source) == source }
+		if !slices.ContainsFunc(was.Paths, isSame) {
+			return source
+		}
+	}
+	return ""
+}

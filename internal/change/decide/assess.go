@@ -114,6 +114,11 @@ func (a *answers) KeepsWindows(name string) bool {
 	})
 }
 
+// MayLackWindows implements changeplan.Facts.
+func (a *answers) MayLackWindows(name string) bool {
+	return a.d.Change.MayLackWindows(a.d.OldName(name))
+}
+
 // Followers implements changeplan.Facts.
 func (a *answers) Followers(name string) []string {
 	if filler := a.d.Change.Plan.RowFiller; filler != nil && a.operators == nil {

@@ -90,6 +90,8 @@ func (d *Decision) deletableColumns(is *plan.StateDefinition) []state.Column {
 		return nil
 	case !plandiff.CanDecode(&c.Was, &c.Is, is.Schema.Name):
 		return nil
+	case plandiff.Forgets(&c.Is, is.Schema.Name): // a row that the fill lacks may only have expired
+		return nil
 	case d.decisions.FromInput && plandiff.HasStream(&c.Is, is): // the destination may have the only copy of some rows
 		return nil
 	}
@@ -102,8 +104,7 @@ func rowColumns(s *plan.StateDefinition) []state.Column {
 }
 
 // resendFilled adds to d.Resends each upserting sink that is backfilled, because its destination lacks the rows. It also
-// adds each that is rebuilt and follows a step with a version, or is outdated. Otherwise its destination would keep the
-// rows of an older version, and its new state could never delete them.
+// adds each that is rebuilt. Otherwise its destination would keep the old rows, and its new state could never delete them.
 func (d *Decision) resendFilled() {
 	for _, s := range d.Change.Plan.Sinks {
 		is := d.stateOfSink(s.Name)
@@ -112,9 +113,9 @@ func (d *Decision) resendFilled() {
 		}
 		was := d.Change.Was.State(d.OldName(is.Schema.Name))
 		isOutdated := d.Change.Was.Outdated.States[is.Schema.Name] != ""
-		isAdded := was == nil && slices.Contains(d.Change.Is.Complete, is.Schema.Name)
+		upserts := slices.Contains(d.Change.Is.Complete, is.Schema.Name)
 		isEdited := was != nil && (len(was.Versions)+len(is.Versions) > 0 || isOutdated)
-		if !isAdded && !isEdited {
+		if !upserts && !isEdited {
 			continue
 		}
 		d.Resends = append(d.Resends, plandiff.Resend{

@@ -3,6 +3,8 @@ package definition
 import (
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/relname"
+	"github.com/tridentd/tridentd/internal/op/dedup"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -35,6 +37,17 @@ func markComplete(d *plan.Definition, p *plan.Plan) {
 	}
 }
 
+// keyedTables returns plan.Definition.KeyedTables.
+func keyedTables(p *plan.Plan) map[string]string {
+	tables := map[string]string{}
+	for _, s := range p.Sinks {
+		if traits := p.SinkTraits[s.Name]; traits.Table != "" && len(traits.TableKey) > 0 {
+			tables[s.Name] = relname.Canonical(traits.Table)
+		}
+	}
+	return tables
+}
+
 // markSinksOfOperators sets plan.Definition.SinksOfOperators. It follows markComplete.
 func markSinksOfOperators(d *plan.Definition, p *plan.Plan) {
 	isDecided := d.Lineage(d.Complete)
@@ -65,7 +78,9 @@ func markSinksOfOperators(d *plan.Definition, p *plan.Plan) {
 // begins empty, a sink does not merely lack the earlier results, but gets wrong ones.
 func combinesRows(d *plan.Definition, e *plan.Exchange) bool {
 	own := e.OwnState()
-	switch e.NewOperator().(type) {
+	switch op := e.NewOperator().(type) {
+	case *dedup.Operator:
+		return !op.Last
 	case plan.Enumerating, plan.Waiting:
 		return own.AsOf == nil // a lookup finds all versions in its table
 	}

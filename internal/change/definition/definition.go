@@ -44,6 +44,7 @@ func Of(p *plan.Plan) plan.Definition {
 	if !p.InSQL {
 		markComplete(&d, p)
 		markSinksOfOperators(&d, p)
+		d.KeyedTables = keyedTables(p)
 	}
 	cells := cellsOf(p)
 	for i := range d.States {
@@ -84,6 +85,7 @@ func Defines(encoded []byte, p *plan.Plan) bool {
 	d.Collation = was.Collation
 	d.SinkForms = was.SinkForms
 	d.ShadowedColumns = was.ShadowedColumns
+	d.KeyedTables = was.KeyedTables
 	if was.RecordVersions == nil {
 		d.RecordVersions = nil
 	}

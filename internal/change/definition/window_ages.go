@@ -64,6 +64,12 @@ func (c *Change) wholeSince(name string) (since time.Time, ok bool) {
 	return since, c.history.isWithin(since, was.Schema.Window.Retention)
 }
 
+// MayLackWindows reports whether a stored state with tumbling or sliding windows may have dropped some.
+func (c *Change) MayLackWindows(name string) bool {
+	_, isWhole := c.wholeSince(name)
+	return !isWhole
+}
+
 // wholeWindows returns fillplan.Facts.WholeWindows.
 func (c *Change) wholeWindows(is *plan.Definition, r *plandiff.Resolution) (names []string) {
 	all := c.windowsSince(is, r, time.Time{})

@@ -15,22 +15,45 @@ func mustBeginComplete(was, is *plan.Definition, name string) bool {
 	if id := is.Roles[name]; id.Role == plan.RoleSink && hasSink(was, id.Owner) {
 		return false
 	}
-	return !was.IsInferred && (slices.Contains(is.Complete, name) || feedsOnlyNewSinks(was, is, name))
+	return !was.IsInferred && (slices.Contains(is.Complete, name) || misleadsSinks(was, is, name))
 }
 
-// feedsOnlyNewSinks reports whether nothing else would ask about an operator that begins empty. An existing sink after it
-// has a loss, which needs a decision of its own.
-func feedsOnlyNewSinks(was, is *plan.Definition, operator string) bool {
+// misleadsSinks reports whether an operator that begins empty gives sinks wrong results, and nothing else would ask about
+// that. An existing sink after a join has a loss, which needs a decision of its own.
+func misleadsSinks(was, is *plan.Definition, operator string) bool {
 	sinks := is.SinksOfOperators[operator]
 	exists := func(sink string) bool { return hasSink(was, sink) }
-	return len(sinks) > 0 && !slices.ContainsFunc(sinks, exists)
+	hasLoss := is.Roles.Is(operator, plan.RoleJoin) && slices.ContainsFunc(sinks, exists)
+	return len(sinks) > 0 && !hasLoss
 }
 
 func hasSink(d *plan.Definition, name string) bool { return flow(d.Flows, plan.SinkFlow(name)) != nil }
 
-// isNewKeyedSink reports whether a sink is added, and is among plan.Definition.KeyedSinks.
+// isNewKeyedSink reports whether a sink is among plan.Definition.KeyedSinks, and is added or has another table.
 func (r *resolver) isNewKeyedSink(name string) bool {
-	return slices.Contains(r.is.KeyedSinks, name) && !hasSink(&r.was, name)
+	return slices.Contains(r.is.KeyedSinks, name) && (!hasSink(&r.was, name) || r.hasOtherTable(name))
+}
+
+// hasOtherTable reports whether a keyed sink moves within its database. Any other destination would lack its progress,
+// which stops the run.
+func (r *resolver) hasOtherTable(sink string) bool {
+	was := r.was.KeyedTables[sink]
+	is := r.is.KeyedTables[sink]
+	return was != "" && is != "" && was != is
+}
+
+// compareUpsertedTables adds a difference for each sink that upserts and has another table.
+func (r *resolver) compareUpsertedTables() {
+	for _, name := range r.is.Complete {
+		id := r.is.Roles[name]
+		if id.Role != plan.RoleSink || !r.hasOtherTable(id.Owner) {
+			continue
+		}
+		r.out.Differences = append(r.out.Differences, Difference{
+			Kind: State, Name: name, Need: Rebuild, States: []string{name}, Sink: id.Owner,
+			Aspect: "it has another table", Means: "that must get the rows of its stream",
+		})
+	}
 }
 
 // compareKeyedSinks adds a difference for each new keyed sink that cannot be filled, and whose sources have been read.
@@ -44,9 +67,13 @@ func (r *resolver) compareKeyedSinks() {
 		if r.was.IsInferred || !r.isNewKeyedSink(name) || !slices.ContainsFunc(sources, isRead) {
 			continue
 		}
+		aspect := "it is new"
+		if r.hasOtherTable(name) {
+			aspect = "it has another table"
+		}
 		r.out.Differences = append(r.out.Differences, Difference{
 			Kind: Sink, Name: name, Need: Accept, NeedsEmptyStart: true,
-			Aspect: "it is new, and cannot be filled because it does not upsert",
+			Aspect: aspect + ", and cannot be filled because no state has its rows",
 			Means:  "it will lack the keys that get no further row",
 		})
 	}

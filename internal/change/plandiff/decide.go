@@ -93,6 +93,7 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 	r.followViews()
 	r.compareSinks()
 	r.compareKeyedSinks()
+	r.compareUpsertedTables()
 	r.compareFileTypes()
 	r.followTotals()
 	r.followSharedTables()

@@ -30,6 +30,7 @@ func KeyEncodingRemedy(sink string) phrase.Phrase {
 type TopicTarget struct {
 	Topic     string // the default topic
 	KeyFormat string // empty unless the keys have a schema
+	HasKey    bool   // the target has a key function
 }
 
 // Producer is a sink that writes to Kafka topics. Its methods need no claim.

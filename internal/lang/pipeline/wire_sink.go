@@ -67,6 +67,7 @@ func (p *Pipeline) sinkTraits() map[string]plan.SinkTraits {
 		}
 		if s.Table {
 			traits.TableKey = s.RemovalKey()
+			traits.Table = s.Settings.Get("table").Str()
 		}
 		all[s.Name] = traits
 	}

@@ -119,6 +119,9 @@ func TestANewKeyedTopicOfAnAggregateNeedsAnEmptyStart(t *testing.T) {
 
 	p.edit("from: by_customer, kafka", "from: orders, kafka")
 	p.migrate(0, "--dry-run")
+
+	p.edit("encode: json", "encode: json, changes: upsert")
+	p.says(p.exits(exitUsage, "migrate"), "--start-empty out")
 }
 
 func TestANewOperatorBeforeANewSinkIsFilled(t *testing.T) {
@@ -145,6 +148,90 @@ func TestANewOperatorBeforeANewSinkIsFilled(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestANewDedupBeforeASinkIsFilled(t *testing.T) {
+	t.Parallel()
+	const reader = "  firsts: {from: orders, steps: [{filter: amount > 0}]}\nsinks:\n  out: {from: firsts, file: {dir: out}, encode: json}\n"
+	for name, c := range map[string]struct {
+		before string
+		want   []string
+	}{
+		"a new sink":       {"", []string{"cy"}},
+		"an existing sink": {reader, []string{"ann", "bob", "cy"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			p := withTwoOrders(t, byCustomer+c.before)
+			p.text = ordersInYAML + byCustomer + reader
+			p.edit("{filter: amount > 0}", "{filter: amount > 0}, {dedup: {by: [customer]}}")
+			p.says(p.start(exitStopped), "plan_changed", "--backfill firsts.dedup")
+			p.migrate(0, "--start-empty", "firsts.dedup", "--dry-run")
+			p.migrate(0, "--backfill", "firsts.dedup")
+			p.send("orders", order("ann", 3, "01", "09:02"), order("cy", 4, "01", "09:10"))
+			p.run()
+			p.expect("the customers", p.delivered("customer"), c.want...)
+		})
+	}
+}
+
+func TestANewOverBeforeAnExistingSinkNeedsADecision(t *testing.T) {
+	t.Parallel()
+	p := withTwoOrders(t, "  totals: {from: orders, steps: [{set: {total: amount}}]}\nsinks:\n  out: {from: totals, file: {dir: out}}\n")
+	p.edit("{set: {total: amount}}", "{over: {per: [customer], set: {total: sum(amount)}}}")
+	p.says(p.start(exitStopped), "plan_changed", "--backfill totals.over")
+	p.migrate(0, "--start-empty", "totals.over", "--dry-run")
+}
+
+// withTotalsInATable returns a project whose sink has written the totals of two orders.
+func withTotalsInATable(t *testing.T, changes string) *project {
+	return withTwoOrders(t, byCustomer+fmt.Sprintf(totalsSink, changes))
+}
+
+const (
+	allOrders   = "steps: [{group_by"
+	largeOrders = "steps: [{filter: amount > 100}, {set: {amount: amount * 2}}, {group_by"
+)
+
+func TestARebuildCorrectsASinkThatUpserts(t *testing.T) {
+	t.Parallel()
+	p := withTotalsInATable(t, ", changes: upsert")
+	p.edit(allOrders, largeOrders)
+	p.migrate(0, "--rebuild", "all")
+	p.run()
+	p.expect("the table", p.stored("SELECT total FROM totals"), "1000")
+}
+
+func TestARebuildThatLeavesAKeyedSinkBehindIsALoss(t *testing.T) {
+	t.Parallel()
+	p := withTotalsInATable(t, "")
+	p.migrate(0, "--rebuild", "by_customer", "--dry-run")
+	p.edit(allOrders, largeOrders)
+	p.says(p.exits(exitUsage, "migrate", "--rebuild", "by_customer"), "sink out keeps the earlier results", "--accept-loss out")
+	p.migrate(0, "--rebuild", "by_customer", "--accept-loss", "out", "--dry-run")
+
+	p.edit("from: by_customer,", "from: by_customer, changes: upsert,")
+	p.migrate(0, "--rebuild", "by_customer", "--backfill", "out")
+	p.run()
+	p.expect("the table", p.stored("SELECT total FROM totals WHERE customer = 'ann'"), "1000")
+}
+
+func TestAKeyedSinkWithAnotherTableIsFilledOrStartsEmpty(t *testing.T) {
+	t.Parallel()
+	p := withTotalsInATable(t, ", changes: upsert")
+	p.edit("table: totals", "table: revenue")
+	p.says(p.start(exitStopped), "plan_changed", "sink out: it has another table")
+	p.migrate(0, "--rebuild", "out")
+	p.run()
+	p.expect("the table", p.stored("SELECT total FROM revenue"), "27", "500")
+
+	p = withTotalsInATable(t, "")
+	p.edit("table: totals", "table: revenue")
+	p.says(p.start(exitStopped), "plan_changed", "sink out: it has another table", "--start-empty out")
+	p.migrate(0, "--start-empty", "out")
+	p.send("orders", order("ann", 3, "01", "09:02"))
+	p.run()
+	p.expect("the table", p.stored("SELECT total FROM revenue"), "503")
 }
 
 func TestANewStateThatWouldShowADeletedKeyNeedsADecision(t *testing.T) {
@@ -276,8 +363,8 @@ func TestARefillKeepsExpiredSessions(t *testing.T) {
 	p.expect("the table", p.stored("SELECT total FROM visits"), "27", "4")
 }
 
-func TestARefillKeepsExpiredWindowsWhenASourceIsAdded(t *testing.T) {
-	t.Parallel()
+// addingASource returns a project whose first hour has expired in the store, and whose file gives that state a new source.
+func addingASource(t *testing.T) *project {
 	p := newProject(t, "p.yaml", "states:\n  hours: {sqlite: {path: out.db, table: hours}}\n"+ordersInYAML+
 		"  hours: {from: orders, steps: [{window: {tumbling: 1h, retention: 1ms}}, {aggregate: {total: sum(amount)}}]}\n")
 	for i, clock := range []string{"09:00", "10:30", "10:40", "10:50"} {
@@ -287,8 +374,24 @@ func TestARefillKeepsExpiredWindowsWhenASourceIsAdded(t *testing.T) {
 	p.expect("the state", p.rows("SELECT total FROM hours"), "9")
 	p.edit("from: orders", "from: [orders, more]", "streams:\n", "  more: {file: {paths: ['more-*.jsonl']}, decode: json, "+
 		"types: {amount: int, at: timestamp}, time: {field: at, lateness: 1s}}\nstreams:\n")
+	return p
+}
+
+func TestASourceThatCanReopenExpiredWindowsIsALoss(t *testing.T) {
+	t.Parallel()
+	p := addingASource(t)
+	p.send("more", order("bob", 5, "01", "09:30"))
+	p.says(p.exits(exitUsage, "migrate", "--accept"), "state hours may lose the results of expired windows", "rebuild it")
+	p.migrate(0, "--rebuild", "hours")
+	p.run()
+	p.expect("the table", p.stored("SELECT total FROM hours"), "6", "9")
+}
+
+func TestARefillKeepsExpiredWindowsWhenASourceIsAdded(t *testing.T) {
+	t.Parallel()
+	p := addingASource(t)
 	p.send("more", order("bob", 5, "01", "10:55"))
-	p.migrate(0, "--accept")
+	p.migrate(0, "--accept", "--accept-loss", "hours")
 	p.run()
 	p.expect("the table", p.stored("SELECT total FROM hours"), "1", "14")
 }

@@ -113,11 +113,17 @@ func (c *typeChecker) Define(d *plan.Definition) {
 	c.defineStates(d)
 }
 
-// updatesKeyedTopic reports whether a sink writes the new values of an updating stream to a topic by key. Its readers take
-// the last record of each key for the current row.
+// updatesKeyedTopic reports whether a sink replaces rows in a topic by key, and has no state with those rows. It either
+// gets the new values of an updating stream, or upserts rows that never change.
 func (c *typeChecker) updatesKeyedTopic(s *decl.Sink) bool {
 	isUpdating := func(from *setting.Node) bool { return len(c.producers[from.Text]) > 0 }
-	return s.HasUpsertKey() && !s.Table && s.Changes == nil && slices.ContainsFunc(s.From, isUpdating)
+	switch {
+	case !s.HasUpsertKey() || s.Table:
+		return false
+	case s.Changes == nil:
+		return slices.ContainsFunc(s.From, isUpdating)
+	}
+	return s.Deletes != nil && !slices.ContainsFunc(s.Changes.From, isUpdating)
 }
 
 // spellMigration returns the declaration of a migration, in one line.
