@@ -1,8 +1,10 @@
 package kafka
 
 import (
+	"encoding/base64"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
@@ -21,7 +23,8 @@ type CSVFormat[T any] struct {
 }
 
 // CSV returns the format for records with the given columns, in that order. They match the fields of T as for
-// codec.CSV, which also says how cells are read. A null, or a column that T lacks, is written as an empty cell.
+// codec.CSV, which also says how cells are read, except that bytes are in base64. A null, or a column that T lacks, is
+// written as an empty cell.
 func CSV[T any](columns ...string) CSVFormat[T] {
 	return CSVFormat[T]{decoder: codec.CSV[T](), columns: slices.Clone(columns), separator: ','}
 }
@@ -54,7 +57,7 @@ func (f CSVFormat[T]) Err() error {
 func (f CSVFormat[T]) New() codec.Decode[T] {
 	dialect := csvscan.Dialect{Separator: f.separator, Decimal: '.'}
 	row := batch.Record{Headers: []batch.Header{{Key: csvscan.DialectHeader, Value: dialect.Encode()}}}
-	return &csvRecords[T]{rows: f.decoder.New(), columns: f.columns, row: row}
+	return &csvRecords[T]{rows: f.decoder.New(), columns: f.columns, row: row, binary: binaryFields(reflect.TypeFor[T]())}
 }
 
 // csvRecords presents records to a decoder of CSV as if they were the rows of a file.
@@ -62,13 +65,44 @@ type csvRecords[T any] struct {
 	rows    codec.Decode[T]
 	columns []string
 	row     batch.Record
+	binary  [][]int // see binaryFields
+}
+
+// binaryFields returns the index paths of the byte slices in t, except for those that parse their own text.
+func binaryFields(t reflect.Type) (paths [][]int) {
+	switch {
+	case reflect.PointerTo(t).Implements(reflect.TypeFor[interface{ UnmarshalText([]byte) error }]()):
+	case t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Uint8:
+		return [][]int{nil}
+	case t.Kind() == reflect.Struct:
+		for f := range t.Fields() {
+			for _, path := range binaryFields(f.Type) {
+				paths = append(paths, slices.Concat(f.Index, path))
+			}
+		}
+	}
+	return paths
 }
 
 func (d *csvRecords[T]) Begin([]string) error { return d.rows.Begin(d.columns) }
 
 func (d *csvRecords[T]) Decode(r *batch.Record, into *T) error {
 	d.row.Value = delimited.TrimLineEnd(r.Value)
-	return d.rows.Decode(&d.row, into)
+	if err := d.rows.Decode(&d.row, into); err != nil {
+		return err
+	}
+	for _, path := range d.binary {
+		field := reflect.ValueOf(into).Elem().FieldByIndex(path)
+		if !field.CanSet() || field.Len() == 0 {
+			continue
+		}
+		decoded, err := base64.StdEncoding.AppendDecode(nil, field.Bytes())
+		if err != nil {
+			return fmt.Errorf("field %s is not base64: %w", reflect.TypeFor[T]().Field(path[0]).Name, err)
+		}
+		field.SetBytes(decoded)
+	}
+	return nil
 }
 
 // Writer implements codec.Encoder.

@@ -36,3 +36,28 @@ func TestCSVRecords(t *testing.T) {
 		t.Error("a field without a column is accepted")
 	}
 }
+
+func TestBytesInCSVAreBase64(t *testing.T) {
+	type upload struct {
+		Body    []byte
+		Preview codec.Null[[]byte]
+	}
+	const row = "AP8=,YQ=="
+	f := kafka.CSV[upload]("body", "preview")
+	d := f.New()
+	if err := d.Begin(nil); err != nil {
+		t.Fatal(err)
+	}
+	var got upload
+	err := d.Decode(&batch.Record{Value: []byte(row)}, &got)
+	if err != nil || string(got.Body) != "\x00\xff" || string(got.Preview.V) != "a" {
+		t.Errorf("read %+v, %v", got, err)
+	}
+	encode, _, err := f.Writer("uploads")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if written, err := encode(nil, got); err != nil || string(written) != row {
+		t.Errorf("wrote %q, %v", written, err)
+	}
+}

@@ -74,9 +74,9 @@ func (s *Sink) hasFiles(form filesink.Form) bool {
 	return s.File != nil && s.File.format.Form == form
 }
 
-// WritesBytes reports whether a column of type t is a bytea that becomes the whole value of a record.
+// WritesBytes reports whether a column of type t is a bytea that becomes the whole value of a record, or base64 in a cell.
 func (s *Sink) WritesBytes(t sqlfunc.Type) bool {
-	return t == sqlfunc.Bytea && s.Encode.Form == "bytes"
+	return t == sqlfunc.Bytea && (s.Encode.Form == "bytes" || s.Encode.Separator != 0)
 }
 
 // serializes reports whether the serializer has the column's own type, where JSON has a string or a double.

@@ -2,6 +2,7 @@ package decode
 
 import (
 	"bytes"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/format/csvscan"
 	"github.com/tridentd/tridentd/internal/format/delimited"
 	"github.com/tridentd/tridentd/internal/format/hive"
@@ -208,6 +210,8 @@ func (d *csvDecoder) setSQL(r *sqlReader, c *vec.Column, i, at int, dialect csvs
 			return err
 		}
 		return r.setLiteral(c, i, cell, err)
+	case d.format.Separator != 0 && r.typ == sqlfunc.Bytea && !r.isHexBytea(cell):
+		return d.setBase64(c, i, cell)
 	case r.takesEmpty:
 		d.noteIfEmpty(at)
 	case len(bytes.TrimSpace(cell)) == 0:
@@ -226,6 +230,9 @@ func (d *csvDecoder) noteIfEmpty(at int) {
 // set stores the cell with index at in row i of a column. A cell that does not parse as it is written is cleaned first.
 func (d *csvDecoder) set(c *vec.Column, i, at int, dialect csvscan.Dialect) error {
 	cell, kind := d.texts[at], cellKind(c.Type.Kind)
+	if d.format.Separator != 0 && c.Type.Kind == vec.Bytes {
+		return d.setBase64(c, i, cell)
+	}
 	if kind == csvscan.Text {
 		d.noteIfEmpty(at)
 		return SetText(c, i, cell)
@@ -242,6 +249,16 @@ func (d *csvDecoder) set(c *vec.Column, i, at int, dialect csvscan.Dialect) erro
 		return nil
 	}
 	return SetText(c, i, plain)
+}
+
+// setBase64 stores the bytes of a cell in a topic, which ksqlDB writes in base64.
+func (d *csvDecoder) setBase64(c *vec.Column, i int, cell []byte) (err error) {
+	start := len(d.scratch)
+	d.scratch, err = base64.StdEncoding.AppendDecode(d.scratch, cell)
+	if err != nil {
+		return batch.WithRemedy(fmt.Errorf("the cell is not base64: %w", err), "declare the column as text")
+	}
+	return SetText(c, i, d.scratch[start:])
 }
 
 func cellKind(k vec.Kind) csvscan.Kind {

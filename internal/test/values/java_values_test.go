@@ -62,11 +62,21 @@ func TestCSVInTopics(t *testing.T) {
 	expectText(t, s.run(exitStopped, file), "the record has 2 cells, and the source has 5 columns")
 }
 
+func TestBytesAndTimesOfKSQL(t *testing.T) {
+	t.Parallel()
+	s := newStock(t, "")
+	s.broker.send(kgo.KeyStringRecord("k", `AP8=,\x00ff,"",,1700000000000`))
+	s.run(0, s.relay("a bytea, hex bytea, empty bytea, absent bytea, at timestamptz",
+		`format = 'csv', "types.at" = 'timestamp_ms'`, "format = 'csv'", "SELECT *, length(a) AS n FROM t"))
+	s.expectFirstValue(t, `AP8=,AP8=,"",,2023-11-14T22:13:20Z,2`)
+}
+
 func TestFormatsOfKSQLInYAML(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ source, sink, in, out string }{
 		{"decode: csv, types: {name: string, value: int}", "encode: kafka", "tea,1234", long1234},
 		{"decode: {csv: {columns: [b, a], separator: tab}}", "encode: csv, fields: [a, b]", "x,y\tz", `z,"x,y"`},
+		{"decode: csv, types: {value: bytes}", "encode: bytes", "AP8=", "\x00\xff"},
 		{"decode: {kafka: {serializer: integer}}", "encode: csv", int1234, "1234"},
 	} {
 		s := newStock(t, "")
