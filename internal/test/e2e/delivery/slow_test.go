@@ -72,14 +72,13 @@ func toTable(t *testing.T, kind, yaml string) slowDestination {
 	t.Cleanup(func() { w.db.Close() })
 	_, perRow := slowLoad()
 	const rowsPerSleep = 50
-	trigger := "CREATE TRIGGER slow BEFORE INSERT ON counts BEGIN SELECT take_time(); END"
-	arrived := "SELECT count(*) FROM counts"
+	meter := filepath.Join(t.TempDir(), "meter")
+	trigger := "CREATE TRIGGER slow BEFORE INSERT ON counts BEGIN SELECT take_time(" + sqldb.Literal(meter) + "); END"
 	if kind == "postgres" {
 		trigger = fmt.Sprintf(`CREATE SEQUENCE arrived; CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS
 			$$BEGIN IF nextval('arrived') %% %d = 0 THEN PERFORM pg_sleep(%f); END IF; RETURN NEW; END$$;
 			CREATE TRIGGER slow BEFORE INSERT ON counts FOR EACH ROW EXECUTE FUNCTION slow()`,
 			rowsPerSleep, (rowsPerSleep * perRow).Seconds())
-		arrived = "SELECT last_value FROM arrived"
 	}
 	const create = "CREATE TABLE counts (k text NOT NULL PRIMARY KEY, n bigint);"
 	if _, err := w.db.ExecContext(t.Context(), create+trigger); err != nil {
@@ -87,7 +86,11 @@ func toTable(t *testing.T, kind, yaml string) slowDestination {
 	}
 	d := slowDestination{yaml: fmt.Sprintf(yaml, w.settings+"table: counts")}
 	d.arrived = func() (rows int64) {
-		w.row(t, arrived, &rows)
+		if kind == "postgres" {
+			w.row(t, "SELECT last_value FROM arrived", &rows)
+		} else if info, err := os.Stat(meter); err == nil {
+			rows = info.Size()
+		}
 		return rows
 	}
 	d.keys = func() []string {

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -32,11 +33,16 @@ func slowLoad() (rows int, perRow time.Duration) {
 	return 5000, 50 * time.Microsecond
 }
 
-// The pipeline's process is this test binary, so triggers in SQLite can call the function too.
+// The pipeline's process is this test binary, so triggers in SQLite can call the function too. Other processes cannot
+// see uncommitted rows, so it shows their number as the size of the file that its argument names.
 func init() {
 	var rows bottleneck
-	sqlite.MustRegisterScalarFunction("take_time", 0, func(*sqlite.FunctionContext, []driver.Value) (driver.Value, error) {
+	sqlite.MustRegisterScalarFunction("take_time", 1, func(_ *sqlite.FunctionContext, args []driver.Value) (driver.Value, error) {
+		const step = 1000
 		rows.pass(1)
+		if n := rows.passed.Load(); n%step == 0 {
+			return int64(0), os.WriteFile(args[0].(string), make([]byte, n), 0o600)
+		}
 		return int64(0), nil
 	})
 }
