@@ -194,7 +194,8 @@ func (s *search) parse(ctx context.Context, rows []*row) error {
 // apply writes the last record of each key. If that is refused, the one before it takes its place.
 func (s *search) apply(ctx context.Context, all []*row) (err error) {
 	// Rows that refer to later ones would each fail in order, and without replaced rows the order frees no value.
-	needsNoOrder := s.shape.selfReferring && !slices.ContainsFunc(lastOfKeys(all), func(r *row) bool { return r.hides != nil })
+	replaces := func(r *row) bool { return r.hides != nil }
+	needsNoOrder := s.shape.selfReferring && !slices.ContainsFunc(lastOfKeys(all), replaces)
 	if s.shape.competing && !needsNoOrder {
 		if all, err = s.applyInOrder(ctx, all); err != nil {
 			return err
