@@ -44,7 +44,7 @@ const (
 	schemasVersion = 13
 	// filesVersion adds HeldWatermarks before the checksum. Only entries that need it have it.
 	filesVersion = 14
-	// stampsVersion adds ReadThrough before the checksum. Only entries that need it have it.
+	// stampsVersion adds ReadThrough and Watermark.Followed before the checksum. Only entries that need either have it.
 	stampsVersion = 15
 
 	positionVersion = 1
@@ -71,7 +71,7 @@ func readPartition(r *enc.Reader) batch.Partition {
 // versionOf returns the lowest version that has all fields of e, so that earlier releases can read most entries.
 func versionOf(e *txstate.Entry) byte {
 	switch {
-	case e.ReadThrough != 0:
+	case e.ReadThrough != 0, slices.ContainsFunc(e.Watermarks, func(w txstate.Watermark) bool { return w.Followed }):
 		return stampsVersion
 	case len(e.HeldWatermarks) > 0:
 		return filesVersion
@@ -215,6 +215,9 @@ func appendEntry(b []byte, e *txstate.Entry) []byte {
 	}
 	if version >= stampsVersion {
 		b = enc.AppendVarint(b, e.ReadThrough)
+		for _, w := range e.Watermarks {
+			b = enc.AppendBool(b, w.Followed)
+		}
 	}
 	return enc.AppendUint64(b, xxhash.Sum64(b[begin:]))
 }
@@ -377,6 +380,9 @@ func decodeEntry(b []byte) (txstate.Entry, error) {
 		}
 		if version >= stampsVersion {
 			e.ReadThrough = r.Varint()
+			for i := range e.Watermarks {
+				e.Watermarks[i].Followed = r.Bool()
+			}
 		}
 	}
 	return e, r.Done()

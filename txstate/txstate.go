@@ -82,6 +82,8 @@ const Uncounted int64 = -1
 type Watermark struct {
 	Source string
 	Time   int64
+	// Followed says that it was last raised by the watermarks of other sources, while this one was idle.
+	Followed bool
 }
 
 // Durations holds the times of a batch's phases on the machine that committed it. They are informational: no result

@@ -73,7 +73,7 @@ func EntryGen(txid batch.Txid, epoch batch.Epoch) *rapid.Generator[txstate.Entry
 			Idle:       rapid.SliceOfN(rapid.Custom(drawPartition), 1, 3).Draw(t, "idle"),
 			Joined:     rapid.SliceOfN(rapid.Custom(drawPosition), 1, 3).Draw(t, "joined"),
 			Watermarks: rapid.SliceOfN(rapid.Custom(drawWatermark), 1, 3).Draw(t, "watermarks"),
-			Drain:      []batch.Advance{batch.Advance(drawWatermark(t))},
+			Drain:      []batch.Advance{drawAdvance(t)},
 			Reset:      rapid.Bool().Draw(t, "reset"),
 			Imported:   rapid.SampledFrom([]string{"", "file positions.json"}).Draw(t, "imported"),
 			Counts: txstate.Counts{
@@ -113,14 +113,14 @@ func EntryGen(txid batch.Txid, epoch batch.Epoch) *rapid.Generator[txstate.Entry
 		}
 		if rapid.Bool().Draw(t, "advanced") {
 			e.Active = []batch.Partition{{Source: "s"}, {Source: "s", Topic: "t", Number: 1}}
-			e.Advanced = []batch.Advance{batch.Advance(drawWatermark(t))}
+			e.Advanced = []batch.Advance{drawAdvance(t)}
 		}
 		if rapid.Bool().Draw(t, "held watermarks") {
 			w := drawWatermark(t)
 			e.HeldWatermarks = []batch.HeldWatermark{{Source: w.Source, Time: w.Time, Steps: rapid.Int64().Draw(t, "steps")}}
 		}
 		if rapid.Bool().Draw(t, "held clocks") {
-			e.HeldClocks = []batch.HeldClock{batch.HeldClock(drawWatermark(t))}
+			e.HeldClocks = []batch.HeldClock{batch.HeldClock(drawAdvance(t))}
 		}
 		e.ReadThrough = rapid.SampledFrom([]int64{0, 1e18}).Draw(t, "read through")
 		if e.Imported == "" {
@@ -184,7 +184,12 @@ func drawRange(t *rapid.T) txstate.RangeEntry {
 }
 
 func drawWatermark(t *rapid.T) txstate.Watermark {
-	return txstate.Watermark{Source: rapid.String().Draw(t, "source"), Time: rapid.Int64().Draw(t, "time")}
+	a := drawAdvance(t)
+	return txstate.Watermark{Source: a.Source, Time: a.Time, Followed: rapid.IntRange(0, 9).Draw(t, "followed") == 9}
+}
+
+func drawAdvance(t *rapid.T) batch.Advance {
+	return batch.Advance{Source: rapid.String().Draw(t, "source"), Time: rapid.Int64().Draw(t, "time")}
 }
 
 func drawStateDigest(t *rapid.T) txstate.StateDigest {

@@ -287,10 +287,12 @@ func (m *Edits) retimedPositions(
 // raiseWatermarks returns the higher watermark of each source in either list. It reuses marks.
 func raiseWatermarks(marks, to []txstate.Watermark) []txstate.Watermark {
 	for _, w := range to {
-		if i := slices.IndexFunc(marks, func(m txstate.Watermark) bool { return m.Source == w.Source }); i >= 0 {
-			marks[i].Time = max(marks[i].Time, w.Time)
-		} else {
+		i := slices.IndexFunc(marks, func(m txstate.Watermark) bool { return m.Source == w.Source })
+		switch {
+		case i < 0:
 			marks = append(marks, w)
+		case w.Time > marks[i].Time:
+			marks[i] = w
 		}
 	}
 	return marks

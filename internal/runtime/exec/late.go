@@ -22,7 +22,7 @@ import (
 func (x *Executor) lateRemedy(f *flight, before *watermark.Times, src *plan.Source, row *plan.Rejected, isPartly bool) phrase.Phrase {
 	isLateByIdleness := !src.Time.AcceptsIdleness() && row.Delay <= before.Followed(x.plan, x.program.SourceAt[src.ID])
 	if !src.Time.LatenessUnset {
-		if isLateByIdleness && !isPartly {
+		if isLateByIdleness {
 			return remedy.SetIdle(src.ID)
 		}
 		return nil

@@ -21,36 +21,20 @@ func (t *Times) Follow(p *plan.Plan, idle []bool) {
 	t.followReaders(p, idle, ceilings)
 }
 
-// Followed returns by how much a source's watermark is past what its own records allow, if it has followed a peer while
-// it was idle. Otherwise it returns 0.
+// Followed returns by how much a source's watermark is past what its own records allow, if it has followed others while
+// it was idle. Otherwise it returns 0, as it does for a table that has no peers and so follows only its readers.
 func (t *Times) Followed(p *plan.Plan, source int) time.Duration {
-	mark := t.Marks[source]
-	own := t.ownMark(p, source)
-	if mark <= own {
+	if !t.followed[source] || !hasPeers(p, source) {
 		return 0
 	}
-	for _, e := range p.Exchanges {
-		st := e.OwnState()
-		if st != nil && slices.Contains(peersIn(st), source) && t.isFromPeer(p, source, peersIn(st)) {
-			return plan.Watermark(mark).Delay(own)
-		}
-	}
-	return 0
+	return max(plan.Watermark(t.Marks[source]).Delay(t.ownMark(p, source)), 0)
 }
 
-// isFromPeer reports whether a watermark that is past what its source's records allow has come from one of the peers.
-//
-// An edit that raises the lateness leaves a watermark too far as well, but never past the source's latest record. Only
-// a drain takes it past the records of all peers.
-func (t *Times) isFromPeer(p *plan.Plan, source int, peers []int) bool {
-	mark := t.Marks[source]
-	if mark > t.latestOf(p, []int{source}) {
-		return mark <= t.latestOf(p, peers)
-	}
-	isLeader := func(peer int) bool {
-		return p.Sources[peer].Time != nil && t.Marks[peer] == mark && mark <= t.ownMark(p, peer)
-	}
-	return mark <= t.ceilings(p)[source] && slices.ContainsFunc(peers, isLeader)
+func hasPeers(p *plan.Plan, source int) bool {
+	return slices.ContainsFunc(p.Exchanges, func(e *plan.Exchange) bool {
+		st := e.OwnState()
+		return st != nil && len(peersIn(st)) > 1 && slices.Contains(peersIn(st), source)
+	})
 }
 
 // Advances reports whether the watermark of a source rises with batch time while it is idle.

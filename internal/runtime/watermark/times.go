@@ -27,6 +27,8 @@ type Times struct {
 	// return. Every ledger entry repeats them, because a restart reads only the last entry.
 	absent []txstate.Watermark
 	timed  map[string]int // the result of timedSources, or nil
+	// followed holds txstate.Watermark.Followed by index in Plan.Sources, for the sources of which it is true.
+	followed map[int]bool
 }
 
 // New returns the times before the first batch.
@@ -75,8 +77,21 @@ func (t *Times) Next(p *plan.Plan, b *batch.Batch, seen []int64) *Times {
 			n.Marks[i] = max(n.Marks[i], a.Time)
 		}
 	}
+	unfollowed := slices.Clone(n.Marks)
 	n.Follow(p, silent)
+	for i, mark := range n.Marks {
+		if mark > unfollowed[i] || t.followed[i] && mark == t.Marks[i] {
+			n.noteFollowed(i)
+		}
+	}
 	return n
+}
+
+func (t *Times) noteFollowed(source int) {
+	if t.followed == nil {
+		t.followed = map[int]bool{}
+	}
+	t.followed[source] = true
 }
 
 // AllIdle returns the times that a batch without data leaves if all partitions are idle. No watermark can get further
@@ -138,6 +153,9 @@ func (t *Times) Take(p *plan.Plan, left []txstate.Watermark) {
 			continue
 		}
 		t.Marks[i] = w.Time
+		if w.Followed {
+			t.noteFollowed(i)
+		}
 	}
 }
 
@@ -146,7 +164,7 @@ func (t *Times) Watermarks(p *plan.Plan) []txstate.Watermark {
 	all := slices.Grow(slices.Clone(t.absent), len(t.timed))
 	for i, s := range p.Sources {
 		if s.Time != nil && t.Marks[i] != txstate.NoTime {
-			all = append(all, txstate.Watermark{Source: s.ID, Time: t.Marks[i]})
+			all = append(all, txstate.Watermark{Source: s.ID, Time: t.Marks[i], Followed: t.followed[i]})
 		}
 	}
 	if len(all) == 0 {

@@ -100,19 +100,25 @@ func TestAJoinWaitsOnlyForAWholeSide(t *testing.T) {
 const hoursOfBoth = "SELECT window_start, count(*) AS n FROM (SELECT at FROM a UNION ALL SELECT at FROM b) u, " +
 	"tumble(at, interval '1 hour') GROUP BY 1;"
 
+// stopsForIdleness expects a run to stop at a record of b, and follows the remedy.
+func (j *job) stopsForIdleness() {
+	j.t.Helper()
+	err := j.try(false)
+	stop, stopped := errors.AsType[*batch.Error](err)
+	if !stopped || stop.Code != batch.CodeBadRecord {
+		j.t.Fatalf("the run has ended with %v", err)
+	}
+	expectText(j.t, "remedy", stop.Remedy, "set the table's option idle")
+	j.setOnB("idle = '1h'")
+	j.run()
+}
+
 func TestRemedyForBadRecordThatIdlenessHasMadeLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j := newJob(t, twoStreams(hoursOfBoth)).withSilentB()
 		expect(t, "hours during the pause", j.output(), 1)
 		j.add("b", "2,1999-12-20T09:00:20Z")
-		err := j.try(false)
-		stop, stopped := errors.AsType[*batch.Error](err)
-		if !stopped || stop.Code != batch.CodeBadRecord {
-			t.Fatalf("the run has ended with %v", err)
-		}
-		expectText(t, "remedy", stop.Remedy, "set the table's option idle")
-		j.setOnB("idle = '1h'")
-		j.run()
+		j.stopsForIdleness()
 		expect(t, "rejected rows", j.rowsOf("_rejected"), 1)
 	})
 }
@@ -125,12 +131,29 @@ func TestARecordWithinTheLatenessOfAnIdleSourceIsNotLostSilently(t *testing.T) {
 		j.add("b", "0,1999-12-20T11:30:00Z")
 		j.withSilentB()
 		j.add("b", "2,1999-12-20T09:30:00Z")
-		err := j.try(false)
-		stop, stopped := errors.AsType[*batch.Error](err)
-		if !stopped || stop.Code != batch.CodeBadRecord {
-			t.Fatalf("the run has ended with %v", err)
-		}
-		expectText(t, "remedy", stop.Remedy, "set the table's option idle")
+		j.stopsForIdleness()
+	})
+}
+
+// The watermark of b stays where it has followed a to, while b is active again and a moves on.
+func TestIdlenessIsRememberedAfterItHasEnded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := strings.Replace(fileTable("b", "timestamptz", ""), "'0s'", "'3h'", 1)
+		j := newJob(t, fileTable("a", "timestamptz", "")+b+toFiles+hoursOfBoth).withSilentB()
+		j.add("a", "4,1999-12-20T12:00:00Z")
+		j.add("b", "4,1999-12-20T11:30:00Z")
+		j.run()
+		j.add("b", "2,1999-12-20T09:30:00Z")
+		j.stopsForIdleness()
+	})
+}
+
+func TestARecordThatMissesASlidingWindowThroughIdlenessStops(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sliding := strings.Replace(hoursOfBoth, "tumble(at, ", "hop(at, interval '30 minutes', ", 1)
+		j := newJob(t, twoStreams(sliding)).withSilentB()
+		j.add("b", "2,1999-12-20T10:45:00Z")
+		j.stopsForIdleness()
 	})
 }
 
