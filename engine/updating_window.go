@@ -50,7 +50,7 @@ func AggregateWindows[K comparable, T any](
 	} else {
 		groups, _ := a.Schemas(s.exchange.OwnState().Schema)
 		o.retract(g.u.producers, slices.Concat(groups.Key, groups.Values))
-		o.e = a.InstallWindowed(s.exchange, len(p.exchanges)+1, name)
+		o.e = a.InstallWindowed(s.exchange, len(p.exchanges)+1, name, false)
 	}
 	o.needsCopy("it has windows")
 	storeMeasures(o.stores(reflect.TypeFor[K]()), measures)

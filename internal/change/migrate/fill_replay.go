@@ -67,6 +67,7 @@ func (f *filling) newReplay(ctx context.Context) (*pebblestate.DB, step, error) 
 	if err != nil {
 		return nil, nil, f.explainReplay(err)
 	}
+	filler.AcceptsPartlyLate = f.r.Upgrades() // the stored rows have the same gaps
 	if filler.Unpaced, err = f.newlyLookedUp(ctx); err != nil {
 		return nil, nil, err
 	}

@@ -1,6 +1,7 @@
 package aggregate
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
@@ -24,8 +25,8 @@ func AppendWindow(dst []byte, w *state.Window, start int64) []byte {
 // InstallWindowed is Install for tumbling and sliding windows. It returns a new exchange, which receives the changes
 // and must come before the exchange results in the plan. results has the index slot. It stores the rows that the new
 // exchange sends, and closes their windows as any other aggregate does. Each row begins with a head: see
-// Lateness.AppendHead. step labels late changes.
-func (a Retracting) InstallWindowed(results *plan.Exchange, slot int, step string) *plan.Exchange {
+// Lateness.AppendHead. step labels late changes. divertsLate says that a stream takes the late rows.
+func (a Retracting) InstallWindowed(results *plan.Exchange, slot int, step string, divertsLate bool) *plan.Exchange {
 	rows := results.OwnState()
 	results.Kind = &plan.Fold{State: rows}
 	rows.Zero = nil
@@ -43,7 +44,8 @@ func (a Retracting) InstallWindowed(results *plan.Exchange, slot int, step strin
 		Changes: a.changeOrder(),
 		NewOperator: func() plan.Operator {
 			late := lateChanges{step: step, upstream: a.Upstream}
-			return &windowed{groups: a.operator(), window: rows.Schema.Window, late: late}
+			notesMissed := !divertsLate && rows.Clock == plan.ClockEvent
+			return &windowed{groups: a.operator(), window: rows.Schema.Window, late: late, notesMissed: notesMissed}
 		},
 	}
 	return e
@@ -57,6 +59,8 @@ type windowed struct {
 	window *state.Window
 	late   lateChanges
 	val    []byte
+
+	notesMissed bool // see noteMissed
 }
 
 // Key implements plan.Operator.
@@ -75,12 +79,15 @@ func (o *windowed) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byt
 		return nil, false, err
 	}
 	changed := false
+	isMissed := false
 	for change := range c.Changes.All() {
 		r := enc.NewReader(change.Row)
 		head := readHead(r)
 		change.Row = r.Rest()
 		if head.Lateness != Applied && end <= c.Now {
 			o.late.note(c, key, head, change, start.Nanos())
+			mayBeExpiry := change.Retracts() && o.late.upstream.Reaches(start.Nanos(), c.Now)
+			isMissed = isMissed || head.Lateness == Dropped && !mayBeExpiry
 			continue
 		}
 		changed, err = true, g.addRows(c, change)
@@ -89,6 +96,9 @@ func (o *windowed) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byt
 		}
 	}
 	o.late.flush(c, key)
+	if isMissed && o.notesMissed {
+		o.noteMissed(c, start.Nanos(), end)
+	}
 	if changed {
 		if err := o.emit(c, key); err != nil {
 			return nil, false, err
@@ -102,6 +112,15 @@ func (o *windowed) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byt
 	g.save()
 	o.val = append(enc.AppendVarint(o.val[:0], dropAt), g.val...)
 	return o.val, true, nil
+}
+
+// noteMissed reports a change that has missed a sliding window other than the last of its row.
+func (o *windowed) noteMissed(c *plan.KeyContext, start, end int64) {
+	// The time of the row is not known. A lateness of this delay would have kept the window open.
+	delay := plan.Watermark(c.Now).Delay(end - min(o.window.Slide, int64(time.Second)))
+	cause := fmt.Sprintf("a row was added, changed or removed after its window that began at %s had closed: watermark %s",
+		plan.TimeText(start), plan.TimeText(c.Now))
+	c.NotePartlyLate(&plan.Rejected{Kind: plan.RejectLate, Step: o.late.step, Cause: cause, Delay: delay})
 }
 
 // retention returns how long a group is kept. Results that stay indefinitely do not need their accumulators.

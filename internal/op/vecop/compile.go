@@ -149,7 +149,8 @@ func (c compiler) exchangesOf(x *stages.Operator, states stored.States) []*plan.
 		case x.FiltersDistinct:
 			return []*plan.Exchange{c.distinctExchange(x, op, states), e}
 		case x.Relayed:
-			return []*plan.Exchange{stored.Retracting(x, op).InstallWindowed(e, x.Slot, op.WindowLabel), e}
+			divertsLate := slices.ContainsFunc(x.Entries, func(s *stages.Step) bool { return len(s.Next) > 0 })
+			return []*plan.Exchange{stored.Retracting(x, op).InstallWindowed(e, x.Slot, op.WindowLabel, divertsLate), e}
 		}
 	case *rel.Latest:
 		e = c.latestExchange(x, op, rows)

@@ -155,6 +155,9 @@ func (s *retractingStep) sendToWindows(i int32) {
 		s.t.notePartlyLate(record, s.out.to.Node.(*rel.Aggregate).WindowLabel, s.mark, s.starts[0], at)
 	}
 	for n, start := range s.starts {
+		if isPartlyLate && s.mark.Closed(s.layout.End(start)) {
+			continue
+		}
 		l.keys = s.out.appendKey(aggregate.AppendWindow(l.keys, s.window, start), s.keys, int(i))
 		s.out.start(s.updates, record)
 		l.data = s.appendRow(s.appendHead(l.data, s.lateness.In(n, len(s.starts)), i), i)

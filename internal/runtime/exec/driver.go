@@ -65,6 +65,9 @@ type DriveOptions struct {
 	// AnyInput accepts the records that the ranges hold now, even if they differ from the recorded input. The entries
 	// then have no chain.
 	AnyInput bool
+	// ChecksPartlyLate treats a plan.TaskContext.PartlyLate as a new batch does. The ledger does not count such rows, so
+	// without it they are taken for a loss that the recorded batch has had too.
+	ChecksPartlyLate bool
 	// Kept returns the stored write sets of a batch, as pebblestate.DB.Changes does. It is nil if no changes were kept.
 	Kept func(ctx context.Context, txid batch.Txid) ([]*state.WriteSet, bool, error)
 }
@@ -163,6 +166,7 @@ func (d *driver) begin(ctx context.Context, e *txstate.Entry, was uint64) error 
 	f := x.line.flight(b)
 	f.work = d.work
 	f.knownLate = e.Counts.Late
+	f.checksPartlyLate = d.o.ChecksPartlyLate
 	f.job.Skipped = e.Skipped
 	f.job.Lookups = compute.LookupsIn(e)
 	f.job.Uncombined = e.Uncombined

@@ -66,8 +66,7 @@ func (x *Executor) checkLate(f *flight, before *watermark.Times, res *compute.Re
 				check(i, row)
 			}
 		}
-		// The ledger does not count such rows, so a recorded batch may have had any of them.
-		if row := res.Tasks[i].PartlyLate; row != nil && !f.fixed {
+		if row := res.Tasks[i].PartlyLate; row != nil && (!f.fixed || f.checksPartlyLate) {
 			check(i, row)
 		}
 	}

@@ -67,6 +67,8 @@ type flight struct {
 
 	knownLate int64 // the number of late rows in its ledger entry, if it has been computed before
 
+	checksPartlyLate bool // see DriveOptions.ChecksPartlyLate
+
 	shrunkTo int64 // overflows.limit when the batch was planned
 }
 

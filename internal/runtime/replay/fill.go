@@ -50,6 +50,8 @@ func Fill(ctx context.Context, p *plan.Plan, o Options, how Filling) error {
 type Filler struct {
 	// Unpaced lists the sources whose watermarks may pass those of the store: see pace. Set it before the first round.
 	Unpaced []string
+	// AcceptsPartlyLate lets a row miss some of its sliding windows, and a table get a late version, under any settings.
+	AcceptsPartlyLate bool
 
 	r    *run
 	how  Filling
@@ -115,6 +117,7 @@ func (f *Filler) Finish(ctx context.Context, db *pebblestate.DB, clocks map[stri
 
 func (f *Filler) rerun(ctx context.Context, db *pebblestate.DB, clocks map[string]int64, last batch.Txid) error {
 	f.r.clocks = clocks
+	f.r.checksPartlyLate = !f.AcceptsPartlyLate
 	_, err := f.r.drive(ctx, db, f.done+1, last, last+1)
 	f.done = last
 	return err

@@ -153,6 +153,8 @@ type run struct {
 	sourceName func(txid batch.Txid, source string) string
 	// skippedSources get no records in a fill.
 	skippedSources []string
+	// checksPartlyLate is exec.DriveOptions.ChecksPartlyLate.
+	checksPartlyLate bool
 	// translate adapts an entry to the names in the run's plan. If it is nil, entries are run as they were recorded.
 	translate func(e *txstate.Entry)
 	// wrote, if set, is called with the write sets of each batch that has been run.
@@ -352,6 +354,7 @@ func (r *run) drive(ctx context.Context, db *pebblestate.DB, first, last, from b
 	}
 	entries, n := r.entries(ctx, first, last), int64(last+1-first)
 	o := exec.DriveOptions{Pending: r.o.Pending, Together: batchesPerWrite, From: from, Kept: r.changes}
+	o.ChecksPartlyLate = r.checksPartlyLate
 	o.Adopted = func(txid batch.Txid) {
 		if txid >= from {
 			r.adopted++

@@ -56,11 +56,54 @@ func TestRemedyForBadRecordThatMissesASlidingWindow(t *testing.T) {
 	p.edit("event_time = 'at'", "event_time = 'at', lateness = '4s'")
 	p.continuesWith("a,1")
 	p.edit(", lateness = '4s'", "")
-	p.command("migrate", "--rebuild", "all").succeeds()
+	p.command("migrate", "--rebuild", "all").fails(batch.CodeBadRecord).says("lateness to 4s")
 	p.edit("event_time = 'at'", "event_time = 'at', lateness = '4s'")
 	stop.follow("migrate").succeeds()
 	p.write("in.jsonl", salesAt("09:30:00", "10:00:01", "09:59:59", "09:59:57", "10:00:05"))
 	p.continuesWith("a,3")
+}
+
+func TestRemedyForBadRecordThatMissesASlidingWindowInAFill(t *testing.T) {
+	t.Parallel()
+	p := newProject(t, "p.sql", salesInSQL)
+	p.edit("interval '1 hour'", "interval '1 day'")
+	p.withLateSales().run().succeeds()
+	p.edit("tumble(at, interval '1 day'", "hop(at, interval '30 minutes', interval '1 hour'")
+	p.command("migrate", "--rebuild", "all").fails(batch.CodeBadRecord).says("lateness to 4s")
+	p.edit("event_time = 'at'", "event_time = 'at', lateness = '4s'")
+	p.command("migrate", "--rebuild", "all").succeeds()
+	p.write("in.jsonl", salesAt("09:30:00", "10:00:01", "09:59:59", "09:59:57", "10:00:05", "10:00:06"))
+	p.continuesWith("a,3")
+}
+
+func TestRemedyForBadRecordThatIsAChangeAndMissesASlidingWindow(t *testing.T) {
+	t.Parallel()
+	p := newProject(t, "p.yaml", `pipeline: p
+sources:
+  sales: {file: {paths: [in.jsonl]}, decode: json, types: {k: string, n: int, note: string, at: timestamp}, time: {field: at}}
+states:
+  current: {latest: {from: sales, key: k}}
+streams:
+  hourly: {from: current, steps: [{window: {sliding: 1h, every: 30m}}, {aggregate: {n: sum(n)}}]}
+  totals: {from: hourly, steps: [{aggregate: {n: sum(n)}}]}
+`)
+	var lines string
+	add := func(fields, clock string) {
+		lines += `{` + fields + `,"at":"2026-03-02T` + clock + `Z"}` + "\n"
+		p.write("in.jsonl", lines)
+	}
+	add(`"k":"a","n":1`, "09:45:00")
+	add(`"k":"b","n":0`, "10:00:01")
+	p.continuesWith("1")
+	add(`"k":"a","n":1,"note":"no window reads this"`, "09:45:00")
+	p.continuesWith("1")
+	add(`"k":"a","n":5`, "09:45:00")
+	stop := p.run().fails(batch.CodeBadRecord).says("lateness to 2s").says("only in its open windows")
+	p.edit("field: at", "field: at, lateness: 2s")
+	p.continuesWith("1")
+	stop.follow("migrate").succeeds()
+	add(`"k":"b","n":0`, "10:00:05")
+	p.continuesWith("5")
 }
 
 func TestALateRecordIsRejectedOnceTheFileSaysSo(t *testing.T) {
