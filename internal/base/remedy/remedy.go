@@ -141,6 +141,11 @@ var (
 	BeforeHistory = phrase.Of("to keep older versions from now on, raise the table's %s", phrase.Option("history").InGo("History"))
 	// Future is the remedy for rows whose event time is too far ahead of the clock.
 	Future = phrase.Of("if such times are right, raise %s", timeOption("future", "engine.FutureBound"))
+	// RejectFuture is the remedy for future rows that take too much memory.
+	RejectFuture = phrase.Of("set %s to 1h, which rejects the rows that are further ahead", timeOption("future", "engine.FutureBound"))
+	// FewerOpenWindows is the remedy for a watermark that is behind by too many windows.
+	FewerOpenWindows = phrase.Of("use longer windows; if the records are nearly in order of time, a short value of %s "+
+		"closes their windows sooner", timeOption("lateness", "the lateness of EventTime"))
 	// SilentSide is the remedy for a join that waits for a source without new records.
 	SilentSide = phrase.Of("to go on without it while it is silent, set %s; records that it delivers afterwards may be late",
 		timeOption("idle", "engine.IdleAfter"))

@@ -29,7 +29,7 @@ func emitsCloses(e *plan.Exchange) bool {
 func closingWindows(st *plan.State, mark int64, closed map[string]int64, starts map[string]struct{}) [][]byte {
 	name, win := st.Schema.Name, st.Schema.Window
 	for start, at := range closed { // order: sorted below
-		if at == 0 {
+		if at == 0 && endOf(win, name, start) <= mark {
 			starts[start] = struct{}{}
 		}
 	}
