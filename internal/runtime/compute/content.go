@@ -55,6 +55,11 @@ func ReadStatic(ctx context.Context, s *plan.Static, env plan.Env, admit func([]
 	if err != nil {
 		return t, err
 	}
+	_, isFile := em.(emitter.Locator)
+	if isFile && len(starts) == 0 {
+		return t, batch.NewError(batch.Permanent, batch.CodeFileMissing, "open", errors.New("no file matches, so lookups would find no rows"),
+			"correct the pattern, or start once the file is there; for an empty table, provide a file without rows")
+	}
 	em.Admit(starts)
 	ends, err := em.Ends(ctx)
 	if err != nil {
@@ -88,7 +93,7 @@ func ReadStatic(ctx context.Context, s *plan.Static, env plan.Env, admit func([]
 		for _, f := range part.Fields {
 			d = d.text(f)
 		}
-		if _, isFile := em.(emitter.Locator); isFile && len(part.Records) > 0 && hive.ColumnsOf(p.Topic) != nil {
+		if isFile && len(part.Records) > 0 && hive.ColumnsOf(p.Topic) != nil {
 			first := &part.Records[0]
 			first.Headers = append(first.Headers, batch.Header{Key: plan.PartitionColumnsHeader})
 			d = d.text(plan.PartitionColumnsHeader)

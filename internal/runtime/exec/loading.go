@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/emitter/gen"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
@@ -37,6 +38,9 @@ func (p *planner) beginLoading(ctx context.Context, saved []txstate.SavedPositio
 		if err != nil && !s.LoadFirst && (endless || !p.feedsSink(s.ID)) {
 			continue
 		}
+		if err == nil && len(ends) == 0 && s.LoadFirst {
+			err = p.checkEmptyLoad(i, saved)
+		}
 		if err == nil {
 			ends, err = p.firstEnds(ctx, s.ID, ends, saved)
 		}
@@ -52,6 +56,28 @@ func (p *planner) beginLoading(ctx context.Context, saved []txstate.SavedPositio
 			p.mu.Unlock()
 			p.log.Info("source is read to its end before others begin", "source", s.ID, "ends", fmt.Sprint(ends))
 		}
+	}
+	return nil
+}
+
+// checkEmptyLoad refuses to load a source whose patterns have never matched a file or a topic. It would count as loaded,
+// and the lookups of the other sources would find nothing.
+func (p *planner) checkEmptyLoad(source int, saved []txstate.SavedPosition) error {
+	id := p.plan.Sources[source].ID
+	isItsPartition := func(at txstate.SavedPosition) bool { return at.Source == id && !isMarker(at.Partition) }
+	if len(p.plan.Sources) == 1 || slices.ContainsFunc(saved, isItsPartition) {
+		return nil
+	}
+	alongside := phrase.Set(phrase.Option("load", "alongside").InGo("engine.LoadAlongside"))
+	refusal := func(code batch.Code, what string) error {
+		return phrase.NewError(batch.Permanent, code, "open", fmt.Errorf("no %s matches, so lookups would find no rows", what),
+			phrase.Of("correct the pattern, or start once the %s is there; to begin with an empty table, %s", what, alongside))
+	}
+	switch p.sources.emitters[source].(type) {
+	case emitter.Locator:
+		return refusal(batch.CodeFileMissing, "file")
+	case emitter.Transactional:
+		return refusal(batch.CodeTopicMissing, "topic")
 	}
 	return nil
 }
