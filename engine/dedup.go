@@ -8,6 +8,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/probe"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/dedup"
+	"github.com/tridentd/tridentd/internal/op/stamps"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/roworder"
 	"github.com/tridentd/tridentd/state"
@@ -35,6 +36,7 @@ func Dedup[K comparable, T any](s Stream[T], name string, key func(T) K, ttl ...
 	o.e = dedup.RestoreOrder(o.e, func() plan.StageTask { return &reorderTask{name: name, to: ordered} })
 	o.p.exchanges = append(o.p.exchanges, o.e)
 	*o.p.orderOf(o.e) = roworder.Step{Inputs: []*roworder.Step{keys}, Emits: roworder.Forwarded}
+	forwardTimestamps(s.flow, o.e)
 	out := outputOf[T](o)
 	out.timed = s.timed
 	out.n.nullKeys = nullKeys
@@ -50,7 +52,8 @@ func Dedup[K comparable, T any](s Stream[T], name string, key func(T) K, ttl ...
 }
 
 // DedupLast returns the last value of each key as an updating stream. With a ttl, a row is retracted that long after
-// its key's last value. Unlike [Latest], it keeps no table that could be looked up or queried. Otherwise see [Dedup].
+// its key's last value. It orders the values of a key as [Latest] does, but keeps no table that could be looked up or
+// queried. Otherwise see [Dedup].
 func DedupLast[K comparable, T any](s Stream[T], name string, key func(T) K, ttl ...Expiry) Updating[T] {
 	o := newOperator(name, inputOf(s))
 	nullKeys := separateNulls[K](o.e, plan.IsAllNull)
@@ -96,6 +99,7 @@ func deduplicate[K comparable, T any](s Stream[T], o *operator, last bool, key f
 	schema := state.Schema{Name: o.name, Kind: "opaque", Key: keys.Columns()}
 	dedup.Install(o.e, schema, dedup.Operator{Last: last, TTL: int64(x.after), Clock: x.clock})
 	o.followWatermark(x)
+	isStamped := last && o.p.addStamps(s.flow, &stamps.Table{Name: o.name, TTL: x.after, Dedup: o.e}) != nil
 	o.add(step + columnNames(keys.Columns()) + x.text())
 	o.defineStates()
 	o.stores(reflect.TypeFor[K]())
@@ -105,11 +109,20 @@ func deduplicate[K comparable, T any](s Stream[T], o *operator, last bool, key f
 	o.e.KeyColumns = keys.Columns()
 	attachExchange(s, o.index, func(b *builder) push[T] {
 		carrier := newCarrier(wire)
+		carrier.box.keepsTimestamps = !last
+		send := (*rec).send
+		if isStamped {
+			send = (*rec).sendStamped
+		}
 		var sent int64
 		var keyBuf, position, delta []byte
 		b.begin = append(b.begin, func(*rec) { sent = 0 })
 		return func(rc *rec, v T) {
-			delta = dedup.AppendHeader(delta[:0], x.timeOf(rc), !rc.canBeLate())
+			delta = delta[:0]
+			if isStamped {
+				delta = stamps.AppendHead(delta, rc.stampOrigin(), rc.timestamp(), stamps.Sets)
+			}
+			delta = dedup.AppendHeader(delta, x.timeOf(rc), !rc.canBeLate())
 			if !last {
 				position = appendPosition(position[:0], rc, sent)
 				delta = enc.AppendBytes(enc.AppendUvarint(delta, uint64(rc.tc.Partition.Number)), position)
@@ -125,7 +138,7 @@ func deduplicate[K comparable, T any](s Stream[T], o *operator, last bool, key f
 				return
 			}
 			rc.tc.Keys.Row(o.index, keyBuf)
-			if err := rc.send(o.index, keyBuf, delta); err != nil {
+			if err := send(rc, o.index, keyBuf, delta); err != nil {
 				rc.fail(tooLarge(o.name, err))
 			}
 		}

@@ -19,7 +19,7 @@ import (
 
 // Latest turns a stream into a table: it keeps the last value of each key in a state called name. Within a partition,
 // that is the value with the highest offset. Between the partitions of a Kafka topic, it is the one whose record has the
-// later timestamp, unless the records are change events or the values have passed another stage, such as a lookup. All
+// later timestamp, unless the records are change events or the values have been combined, sorted or held back. All
 // other values are ordered by batch, source id, topic and partition. Values are stored as by [PartitionPersist]: a
 // struct's fields are the columns.
 //
@@ -104,7 +104,7 @@ func latestOf[K comparable, V, T any](s Stream[T], name string, key func(T) K, p
 	x.KeyColumns = keys.Columns()
 	t.moving = x.OwnState()
 	t.rows = &stateRows{p: p, name: name, exchange: x, sources: s.sources, timed: s.timed, trail: s.trail}
-	t.rows.stamps = p.addStamps(s.flow, name)
+	t.rows.stamps = p.addStamps(s.flow, &stamps.Table{Name: name})
 	index := len(p.exchanges)
 	p.exchanges = append(p.exchanges, x)
 	p.define(s.trail, name, "latest")
@@ -154,7 +154,7 @@ type lastRows[K comparable, V, T any] struct {
 	expires bool // the table has a TTL
 
 	stamped    bool          // the deltas go to the exchange before the table: see package stamps
-	origin     stamps.Origin // set if stamped is
+	origin     stamps.Origin // of the latest value, if stamped is set
 	timestamps []int64       // by slot: the greatest timestamp of the key's records
 
 	timed    bool      // each delta begins with an event time
@@ -192,9 +192,6 @@ func (l *lastRows[K, V, T]) begin(rc *rec) {
 	l.deltas = l.deltas[:0]
 	l.latest = l.latest[:0]
 	l.timestamps = l.timestamps[:0]
-	if l.stamped {
-		l.origin = stamps.OriginOf(rc.tc.Partition)
-	}
 }
 
 // reportIfLate reports the current value if it is a version behind the table's watermark.
@@ -234,6 +231,9 @@ func (l *lastRows[K, V, T]) add(rc *rec, v T) {
 			return
 		}
 	}
+	if l.stamped {
+		l.origin = rc.stampOrigin()
+	}
 	if l.history != nil {
 		l.reportIfLate(rc)
 		l.version = l.appendHead(l.version[:0], rc.timestamp(), l.db)
@@ -243,7 +243,8 @@ func (l *lastRows[K, V, T]) add(rc *rec, v T) {
 		}
 		return
 	}
-	if rc.order.sortsFor(l.index) {
+	mixesPartitions := l.stamped && rc.r == nil
+	if rc.order.sortsFor(l.index) || mixesPartitions {
 		l.version = append(l.version[:0], l.db...) // send overwrites l.db
 		rc.fail(l.send(rc, l.kbuf, rc.time, rc.timestamp(), l.version))
 		return
@@ -328,11 +329,11 @@ func (l *lastRows[K, V, T]) appendHead(dst []byte, timestamp int64, delta []byte
 
 // put adds a complete delta to the table's first exchange.
 func (l *lastRows[K, V, T]) put(rc *rec, key, delta []byte) error {
-	to := l.index
+	first := l.index
 	if l.stamped {
-		to--
+		first--
 	}
-	if err := rc.send(to, key, delta); err != nil {
+	if err := rc.sendThrough(first, l.index, key, delta); err != nil {
 		return tooLarge(l.step, err)
 	}
 	return nil

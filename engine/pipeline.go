@@ -34,6 +34,7 @@ type Pipeline struct {
 	exchanges []*plan.Exchange
 	inflows   inflows
 	loading   loading
+	stamping  stamping
 	persists  []*plan.Persist
 	ownOutput ownoutput.Set
 	sinks     []*sinkDef

@@ -160,6 +160,7 @@ func (r repartition) declare(m *mover) {
 		return
 	}
 	p.orderOf(m.exchange).Emits = roworder.Moved(r.n > 1)
+	forwardTimestamps(m.in.flow, m.exchange)
 	if r.n == 1 {
 		p.onOneSlot(m.exchange)
 	}

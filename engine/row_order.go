@@ -96,7 +96,11 @@ func (p *Pipeline) planOrder(pl *plan.Plan) {
 	o.byStage = map[string]roworder.Emission{}
 	for i, e := range p.exchanges {
 		step := p.orderOf(e)
-		e.Ordered = step.Sorts
+		first := e
+		if slices.Contains(p.stamping.tables, i) {
+			first = p.exchanges[i-1]
+		}
+		first.Ordered = step.Sorts
 		o.byExchange[i] = step
 		if e.Next != nil {
 			o.byStage[e.Name] = step.Emits

@@ -24,10 +24,15 @@ func (o *valueOrder) sortsFor(exchange int) bool { return o.sortKey != nil && o.
 
 // send adds a delta of the current value for an exchange.
 func (rc *rec) send(exchange int, key, delta []byte) error {
+	return rc.sendThrough(exchange, exchange, key, delta)
+}
+
+// sendThrough is send for a delta that goes to the exchange first before it reaches its own.
+func (rc *rec) sendThrough(first, exchange int, key, delta []byte) error {
 	if o := &rc.order; o.sortsFor(exchange) {
-		return rc.tc.Out[exchange].AddOrdered(key, o.sortKey, delta)
+		return rc.tc.Out[first].AddOrdered(key, o.sortKey, delta)
 	}
-	return rc.tc.Out[exchange].Add(key, delta)
+	return rc.tc.Out[first].Add(key, delta)
 }
 
 // orderKeys makes the order keys of the values that one task sends to one step.

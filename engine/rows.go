@@ -22,13 +22,14 @@ import (
 //
 //	block  source, topic (each its length, its bytes), partition (varint), length of the rows, rows
 //	row    flags, side (uvarint), offset (varint), partition (as of a block; if flagPassed), event time (varint; if flagTimed),
-//	       valueOrder.carried (its length, its bytes; if flagOrdered), value.Wire
+//	       valueOrder.carried (its length, its bytes; if flagOrdered), the record's timestamp (varint; if flagStamped), value.Wire
 const (
 	flagTimed   = 1 << iota // the row has an event time
 	flagRecord              // the event time comes from a source record, so the row can be late
 	flagRead                // the partition and offset locate the row's source record
 	flagPassed              // the row has a partition of its own, which overrides the block's
 	flagOrdered             // the row has an order key or an origin
+	flagStamped             // the row has the timestamp of its record
 )
 
 // outbox collects the rows that one task has for one exchange.
@@ -39,6 +40,8 @@ type outbox struct {
 	keys  [][]byte
 	rows  [][]byte
 	block []byte
+
+	keepsTimestamps bool // see forwardTimestamps
 
 	bytes   int
 	account spill.Account
@@ -96,6 +99,9 @@ func (o *outbox) begin(rc *rec, key []byte, side int) (slot int, row []byte) {
 	if rc.order.carried != nil {
 		flags |= flagOrdered
 	}
+	if o.keepsTimestamps && rc.timestamp() != 0 {
+		flags |= flagStamped
+	}
 	offset := rc.offset
 	if rc.r != nil {
 		flags |= flagRead
@@ -112,6 +118,9 @@ func (o *outbox) begin(rc *rec, key []byte, side int) (slot int, row []byte) {
 	}
 	if flags&flagOrdered != 0 {
 		row = enc.AppendBytes(row, rc.order.carried)
+	}
+	if flags&flagStamped != 0 {
+		row = binary.AppendVarint(row, rc.timestamp())
 	}
 	return slot, row
 }
@@ -258,6 +267,13 @@ func readGroup(rows []row, sides []side, b []byte) (_ []row, err error) {
 				if r.order, block, err = sized(block); err != nil {
 					return rows, err
 				}
+			}
+			if flags&flagStamped != 0 {
+				r.from.timestamp, w = binary.Varint(block)
+				if w <= 0 {
+					return rows, errCutOff
+				}
+				block = block[w:]
 			}
 			r.wire = block
 			if block, r.at, err = sides[r.side].add(block); err != nil {
@@ -410,9 +426,11 @@ func sendRows[T any](
 	s.p.noteSent(e, reflect.TypeFor[T]())
 	if e.IsLookup() {
 		s.p.orderOf(e).Emits = roworder.Forwarded
+		forwardTimestamps(s.flow, e)
 	}
 	attachExchange(s, index, func(b *builder) push[T] {
 		o, keys := outboxOf(b, e, index, parts), place(b)
+		o.keepsTimestamps = slices.Contains(s.p.stamping.forwarders, &e.Parallel)
 		var cur T
 		var of *rec
 		put := func(key []byte) bool {

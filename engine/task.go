@@ -16,6 +16,7 @@ import (
 	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/internal/format/schemaid"
 	"github.com/tridentd/tridentd/internal/op/cdc"
+	"github.com/tridentd/tridentd/internal/op/stamps"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -34,6 +35,7 @@ type rec struct {
 	wire      []byte  // the encoded value of that row
 	err       error   // stops the task
 	order     valueOrder
+	origins   stamps.Origins // see stampOrigin
 
 	recomputing
 	retracts   bool                             // the task is one of plan.Exchange.Retract
@@ -46,6 +48,8 @@ type origin struct {
 	part   batch.Partition
 	offset int64
 	record bool
+	// timestamp is that of the record, or 0 if the exchange has not carried it.
+	timestamp int64
 }
 
 // fail stops the task with err. It does nothing if err is nil or the task has already failed.

@@ -38,6 +38,8 @@ type Dedup struct {
 	Last bool `json:",omitempty"`
 	// OfSource says that it belongs to a stream in SQL, whose queries take its results for the records.
 	OfSource bool `json:",omitempty"`
+	// Stamped is as in Latest. It needs Last.
+	Stamped bool `json:"-"`
 }
 
 func (u *Dedup) derive(d *Deriver) Properties {

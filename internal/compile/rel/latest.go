@@ -31,8 +31,8 @@ type Latest struct {
 	Replicated bool `json:",omitempty"`
 	// AdvancesWatermark makes captured rows count for the watermark of their source, because later operators go by it.
 	AdvancesWatermark bool `json:",omitempty"`
-	// Stamped makes the later timestamp win between the partitions of a topic. All inputs are then in the stages of scans.
-	// It is not encoded, because no stored row depends on it.
+	// Stamped makes the later timestamp win between the partitions of a topic. All input rows then have their records'
+	// timestamps. It is not encoded, because no stored row depends on it.
 	Stamped bool `json:"-"`
 }
 

@@ -112,7 +112,8 @@ type Operator struct {
 	// ExpiresRows is true for a table or a top-N that retracts, if its input rows have a TTL. A further exchange then comes
 	// first, and retracts them when they expire.
 	ExpiresRows bool
-	// Stamped is rel.Latest.Stamped. The exchange before Slot then takes the rows, and drops those that are overtaken.
+	// Stamped is that of a rel.Latest or a rel.Dedup. The exchange before Slot then takes the rows, and drops those that
+	// are overtaken.
 	Stamped bool
 }
 
@@ -123,6 +124,14 @@ func (x *Operator) IsJoinIndex() bool {
 	}
 	_, is := x.Node.(*rel.JoinIndex)
 	return is
+}
+
+// InputSlot is ChangeSlot, except that it returns the exchange of the stamps if there is one.
+func (x *Operator) InputSlot() int {
+	if x.Stamped {
+		return x.Slot - 1
+	}
+	return x.ChangeSlot()
 }
 
 // ChangeSlot returns the index of the exchange to which the operator's changes are sent.
@@ -309,6 +318,8 @@ func (c *cutter) operator(op rel.Operator, index int, f *rel.Flow) *Operator {
 		x.Relayed = x.Retracted
 		x.Stamped = op.Stamped
 		x.ExpiresRows = x.Retracted && x.State.TTL != nil
+	case *rel.Dedup:
+		x.Stamped = op.Stamped
 	case *rel.Join:
 		if op.Shared != nil {
 			at := slices.IndexFunc(f.Operators, func(o rel.Operator) bool { return o.Base().Name == op.Shared.Index })

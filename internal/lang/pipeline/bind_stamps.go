@@ -1,12 +1,15 @@
 package pipeline
 
-import "github.com/tridentd/tridentd/internal/compile/rel"
+import (
+	"slices"
 
-// needsStamps returns rel.Latest.Stamped for a table that has all its inputs. Only the task of a source knows the
-// timestamps of its records. Change events have their positions in the database's log instead.
-func (b *Binder) needsStamps(l *rel.Latest) (readsTopics bool) {
-	for _, in := range l.Inputs {
-		scan := scanBefore(in.From)
+	"github.com/tridentd/tridentd/internal/compile/rel"
+)
+
+// NeedsStamps returns the field Stamped of a rel.Latest or a rel.Dedup that has all its inputs. Change events have their
+// positions in the database's log instead.
+func (b *Binder) NeedsStamps(op rel.Operator) (readsTopics bool) {
+	for _, scan := range scansBefore(op) {
 		if scan == nil {
 			return false
 		}
@@ -19,11 +22,41 @@ func (b *Binder) needsStamps(l *rel.Latest) (readsTopics bool) {
 	return readsTopics
 }
 
-// scanBefore returns the scan in whose tasks a node runs, or nil if it follows an operator.
-func scanBefore(n rel.Node) *rel.Scan {
-	for step, ok := n.(rel.RowStep); ok; step, ok = n.(rel.RowStep) {
-		n = step.Own().From
+// scansBefore returns the scans from whose records an operator's input rows have their timestamps. It has a nil for rows
+// without any.
+func scansBefore(op rel.Operator) (all []*rel.Scan) {
+	add := func(scans ...*rel.Scan) {
+		for _, scan := range scans {
+			if !slices.Contains(all, scan) {
+				all = append(all, scan)
+			}
+		}
 	}
-	scan, _ := n.(*rel.Scan)
-	return scan
+	for _, in := range op.Base().Inputs {
+		n := in.From
+		for step, ok := n.(rel.RowStep); ok; step, ok = n.(rel.RowStep) {
+			n = step.Own().From
+		}
+		scan, _ := n.(*rel.Scan)
+		if from, isOperator := n.(rel.Operator); isOperator && keepsTimestamps(from) {
+			add(scansBefore(from)...)
+		} else {
+			add(scan)
+		}
+	}
+	return all
+}
+
+// keepsTimestamps reports whether an operator passes rows on in the order of their records, and replaces none.
+func keepsTimestamps(op rel.Operator) bool {
+	switch op := op.(type) {
+	case *rel.Dedup:
+		return !op.Last
+	case *rel.StateLookup:
+		return !op.AsOf()
+	case *rel.Repartition, *rel.Limit:
+		return true
+	default:
+		return false
+	}
 }

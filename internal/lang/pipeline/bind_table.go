@@ -117,7 +117,7 @@ func (b *Binder) storedFields(t *decl.Table, e *bind.Env, unlisted func() []stri
 
 // AfterTable returns the environment of a table's rows. Call it after all inputs of the table have been added.
 func (b *Binder) AfterTable(l *rel.Latest) *bind.Env {
-	l.Stamped = b.needsStamps(l)
+	l.Stamped = b.NeedsStamps(l)
 	return b.Builder.After(l, slices.Concat(l.Key, l.Values))
 }
 

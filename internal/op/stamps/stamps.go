@@ -1,5 +1,6 @@
 // Package stamps keeps an older record from replacing a newer one in a table of latest rows, when a topic has the key in
-// several partitions. That happens to most keys when a topic gains partitions.
+// several partitions. That happens to most keys when a topic gains partitions. A dedup that keeps the last row counts as
+// such a table.
 //
 // Its exchange comes directly before that of the table, and forwards the deltas that are not overtaken. For each key it
 // stores a stamp: the partition of the current row, and the greatest timestamp that the key has had there. A record is
@@ -34,6 +35,21 @@ type Origin uint64
 // OriginOf returns the Origin of a partition.
 func OriginOf(p batch.Partition) Origin {
 	return Origin(crc32.ChecksumIEEE([]byte(p.Topic)))<<32 | Origin(uint32(p.Number))
+}
+
+// Origins is OriginOf for rows of which many in a row have the same partition. The zero value is ready for use.
+type Origins struct {
+	last   batch.Partition
+	origin Origin
+}
+
+// Of returns the Origin of a partition.
+func (c *Origins) Of(p batch.Partition) Origin {
+	if p != c.last {
+		c.last = p
+		c.origin = OriginOf(p)
+	}
+	return c.origin
 }
 
 func (o Origin) topic() uint32 { return uint32(o >> 32) }
@@ -72,6 +88,8 @@ type Table struct {
 	TTL time.Duration
 	// HasHistory says that it needs the overtaken records too, as earlier versions.
 	HasHistory bool
+	// Dedup is the exchange of a dedup that takes the place of the table, or nil.
+	Dedup *plan.Exchange
 }
 
 // NewExchange returns the exchange that precedes a table. The caller may set t.TTL and t.HasHistory until the plan runs.
@@ -84,7 +102,9 @@ func NewExchange(t *Table) *plan.Exchange {
 	}
 	e.Next = updating.Relay(t.Name, t.Slot, nil)
 	e.Helper = true
-	e.Deletable = &plan.Deletable{State: t.Name}
+	if t.Dedup == nil {
+		e.Deletable = &plan.Deletable{State: t.Name}
+	}
 	return e
 }
 
@@ -128,7 +148,10 @@ type operator struct {
 }
 
 // Key implements plan.Operator.
-func (o *operator) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ []byte, keep bool, _ error) {
+func (o *operator) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []byte, keep bool, _ error) {
+	if d := o.table.Dedup; d != nil && d.NullKeys.Passes(key) {
+		return nil, false, o.passAll(c, deltas)
+	}
 	s, err := readStamp(old)
 	if err != nil {
 		return nil, false, opstate.Corrupt(err)
@@ -144,6 +167,16 @@ func (o *operator) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ []
 	}
 	o.val = s.append(o.val[:0])
 	return o.val, true, nil
+}
+
+// passAll forwards deltas that do not replace each other.
+func (o *operator) passAll(c *plan.KeyContext, deltas [][]byte) error {
+	for _, d := range deltas {
+		if _, err := o.apply(c, stamp{}, d); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // apply forwards a delta unless it is overtaken, and returns the key's stamp after it.

@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/op/asof"
 	"github.com/tridentd/tridentd/internal/op/decode"
 	"github.com/tridentd/tridentd/internal/op/join"
+	"github.com/tridentd/tridentd/internal/op/stamps"
 	"github.com/tridentd/tridentd/internal/op/stored"
 	"github.com/tridentd/tridentd/internal/op/topn"
 	"github.com/tridentd/tridentd/internal/op/ttl"
@@ -34,7 +35,7 @@ func Compile(logical *rel.Plan, names *catalog.Catalog) *plan.Plan {
 		src.NewTask = func() plan.Task { return c.newTask(s) }
 		src.Parallel, src.Fields = s.Parallel, decode.FieldsOf(c.format(s.Scan), s.Scan.Columns)
 		src.OrderMatters = c.ordering.sources[s.Scan.Source].OrderMatters
-		src.Stamped = !src.ReadsFiles && sendsStamps(s)
+		src.Stamped = !src.ReadsFiles && sendsStamps(g, s.Scan.Source)
 		if src.Received != nil {
 			c.replicate(&src, s, g)
 		}
@@ -164,7 +165,7 @@ func (c compiler) exchangesOf(x *stages.Operator, states stored.States) []*plan.
 			return []*plan.Exchange{upsert.BeforeTable(rows, x.Slot, upsert.Operator{Versions: op.History > 0}), e}
 		}
 		if x.Stamped {
-			return []*plan.Exchange{stampsExchange(x, op), e}
+			return []*plan.Exchange{stampsExchange(x, &stamps.Table{HasHistory: op.History > 0}), e}
 		}
 	case *rel.Join:
 		c.join(e, x, op, rows)

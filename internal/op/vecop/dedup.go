@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/op/dedup"
+	"github.com/tridentd/tridentd/internal/op/stamps"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -34,12 +35,17 @@ func (s *sender) appendPosition(dst []byte, n int) []byte {
 // dedupDelta converts a row in the format of sender to a delta of dedup.Operator.
 func (s *sender) dedupDelta(n int, row []byte) []byte {
 	_, row, _, _ = nextDelta(row)
+	var ref recordRef
+	rest, _ := ref.Read(row)
 	var at int64
 	if s.to.Next.Timed {
-		rest, _ := new(recordRef).Read(row)
 		at, _ = binary.Varint(rest)
 	}
-	s.delta = dedup.AppendHeader(s.delta[:0], at, !s.t.stage.CanBeLate)
+	s.delta = s.delta[:0]
+	if s.to.Stamped {
+		s.delta = s.t.appendStampHead(s.delta, ref, stamps.Sets)
+	}
+	s.delta = dedup.AppendHeader(s.delta, at, !s.t.stage.CanBeLate)
 	s.delta = append(s.appendPosition(s.delta, n), row...)
 	return s.delta
 }
@@ -54,6 +60,9 @@ func (c compiler) dedupExchanges(x *stages.Operator, d *rel.Dedup, rows state.Sc
 	dedup.Install(keys, rows, op).TimeSources = x.TimeSources
 	ordered := dedup.RestoreOrder(keys, func() plan.StageTask { return &reorderStage{to: x, last: d.Last} })
 	ordered.Next = func() plan.StageTask { return dedupStage{c.newShuffleStage(x)} }
+	if x.Stamped {
+		return []*plan.Exchange{stampsExchange(x, &stamps.Table{Dedup: keys}), keys, ordered}
+	}
 	return []*plan.Exchange{keys, ordered}
 }
 

@@ -34,7 +34,8 @@ type latestRows struct {
 	rows   []lastRow // by slot
 	latest ttl.Times // by slot, if expires is set
 	delta  []byte
-	// versions holds all rows instead, if the table has a history or its exchange sorts them.
+	// versions holds all rows instead, if the table has a history, its exchange sorts them, or their stamps can name
+	// several partitions.
 	versions rowList
 	// hasTombstones says that versions has tombstones, which were added after the other rows of their blocks.
 	hasTombstones bool
@@ -313,9 +314,13 @@ func (s *upsertStep) put(i int32, remove bool, at int64) {
 	if out.to.Stamped {
 		timestamp = s.t.records[s.f.records[i]].Timestamp
 	}
-	if s.table.History > 0 || s.orderKeys.sorts() {
+	mixesPartitions := out.to.Stamped && s.t.feeder != nil
+	if s.table.History > 0 || s.orderKeys.sorts() || mixesPartitions {
 		l := &out.versions
-		if out.to.Stamped {
+		switch {
+		case mixesPartitions:
+			l.data = s.t.appendStampHead(l.data, s.t.feeder.refs[s.f.records[i]], stamps.EffectOf(s.delta))
+		case out.to.Stamped:
 			l.data = stamps.AppendHead(l.data, out.origin, timestamp, stamps.EffectOf(s.delta))
 		}
 		if s.table.History > 0 && at == txstate.NoTime { // a tombstone

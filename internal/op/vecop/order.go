@@ -146,7 +146,7 @@ func (o ordering) apply(g *stages.Graph, p *plan.Plan) {
 	}
 	for _, x := range g.Operators {
 		step := o.operators[x]
-		p.Exchanges[x.ChangeSlot()].Ordered = step.Sorts
+		p.Exchanges[x.InputSlot()].Ordered = step.Sorts
 		if len(x.Inputs) > 0 {
 			report(x.Inputs[0].Label, step.Causes)
 		}

@@ -99,7 +99,7 @@ func (s *sender) endBlock() {
 }
 
 func (s *sender) end() error {
-	deltas := s.t.tc.Out[s.to.Slot]
+	deltas := s.t.tc.Out[s.to.InputSlot()]
 	for nth, n := range s.rows.sorted(s.paths) {
 		key, delta := s.rows.row(n)
 		// With several paths, the first rows are known only once all are in order.
@@ -135,7 +135,8 @@ func (s *sender) ref(record int32) recordRef {
 	if g := s.t.feeder; g != nil {
 		return g.refs[record]
 	}
-	return recordRef{Partition: s.partition, Offset: s.t.records[record].Offset}
+	r := &s.t.records[record]
+	return recordRef{Partition: s.partition, Offset: r.Offset, Timestamp: r.Timestamp}
 }
 
 // sendStep encodes the rows of one path for a sender.

@@ -7,6 +7,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/stages"
+	"github.com/tridentd/tridentd/internal/op/stamps"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/roworder"
 )
@@ -21,8 +22,9 @@ type task struct {
 	blockRows int                  // at most BlockRows
 	// sendsLast says that another task shares the context, and that all its deltas must come before those of this one.
 	sendsLast bool
-	input     *recordInput // of a source stage; nil otherwise
-	feeder    *stage       // of a later stage; nil otherwise
+	input     *recordInput   // of a source stage; nil otherwise
+	feeder    *stage         // of a later stage; nil otherwise
+	origins   stamps.Origins // see appendStampHead
 
 	root       *frame
 	times      *vec.Column // the event times of the block's records; nil if they have none

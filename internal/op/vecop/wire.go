@@ -44,17 +44,23 @@ func readVarint(b []byte) (v int64, rest []byte, err error) {
 type recordRef struct {
 	Partition int64 // 1 + the index in the batch's ranges
 	Offset    int64
+	Timestamp int64 // that of the record
 }
 
 // Append appends the reference.
 func (r recordRef) Append(dst []byte) []byte {
-	return binary.AppendVarint(binary.AppendVarint(dst, r.Partition), r.Offset)
+	dst = binary.AppendVarint(dst, r.Partition)
+	dst = binary.AppendVarint(dst, r.Offset)
+	return binary.AppendVarint(dst, r.Timestamp)
 }
 
 // Read reads what Append has appended, and returns the rest of b.
 func (r *recordRef) Read(b []byte) (rest []byte, err error) {
 	if r.Partition, b, err = readVarint(b); err == nil {
 		r.Offset, b, err = readVarint(b)
+	}
+	if err == nil {
+		r.Timestamp, b, err = readVarint(b)
 	}
 	return b, err
 }

@@ -79,6 +79,7 @@ func (s *dedupStep) check(c *typeChecker, p *path) {
 func (s *dedupStep) checkResults(c *typeChecker) {
 	s.operator.NullKeys.Occur = !slices.ContainsFunc(s.operator.Key, func(f types.Field) bool { return !f.Type.Nullable })
 	if len(c.Builder.Producers(s.operator)) == 0 {
+		s.operator.Stamped = s.last && c.NeedsStamps(s.operator)
 		s.forwardStep.checkResults(c)
 		return
 	}

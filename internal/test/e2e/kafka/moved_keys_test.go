@@ -149,6 +149,149 @@ func TestTheLaterTimestampWinsBetweenPartitions(t *testing.T) {
 	}
 }
 
+// forEachPath runs a test on each other way in which the last records of the topic prices reach the state prices.
+func forEachPath(t *testing.T, size int, test func(t *testing.T, b *e2e.Brokers, j *e2e.Job)) {
+	type job func(*testing.T, *e2e.Brokers) *e2e.Job
+	inYAML := func(rest string) job {
+		return func(t *testing.T, b *e2e.Brokers) *e2e.Job {
+			return e2e.NewJob(t, b, fmt.Sprintf(`pipeline: shop
+connections: {kafka: {brokers: BROKERS}}
+batch: {max_records: %d}
+sources:
+  records: {kafka: {topics: [prices], group: off}, decode: json, types: {item: string, price: int}}
+streams:
+  seen: {from: records, steps: [{group_by: [price]}, {aggregate: {n: count()}}]}
+  %s
+`, size, rest))
+		}
+	}
+	type sale struct {
+		Item  string `json:"item"`
+		Price int64  `json:"price"`
+	}
+	type sales = engine.Stream[sale]
+	itemOf := func(s sale) string { return s.Item }
+	priceOf := func(s sale) int64 { return s.Price }
+	toTable := func(s sales) {
+		entries := engine.Map(s, func(s sale) codec.Entry[string, price] {
+			e := codec.Entry[string, price]{Key: s.Item}
+			e.Value.V.Price = s.Price
+			e.Value.Valid = true
+			return e
+		})
+		engine.LatestEntries(entries, "prices")
+	}
+	toDedup := func(s sales) {
+		engine.AggregateRows(engine.GroupRows(engine.DedupLast(s, "last", itemOf), itemOf, "item"), "prices", engine.Sum("price", priceOf))
+	}
+	inGo := func(through func(sales) sales, to func(sales)) job {
+		return func(t *testing.T, b *e2e.Brokers) *e2e.Job {
+			p := engine.New("shop", engine.WithBatching(engine.Batching{MaxRecords: int64(size)}))
+			to(through(engine.From(p, "records", kafka.New(b.Addrs...).Topics("prices"), codec.JSON[sale]())))
+			return e2e.GoJob(t, p)
+		}
+	}
+	unique := func(s sales) sales { return engine.Dedup(s, "unique", priceOf) }
+	shuffled := func(s sales) sales { return s.Shuffle(4) }
+	lookedUp := func(s sales) sales {
+		return engine.Lookup(s, engine.Latest(s, "seen", priceOf), priceOf, func(s sale, _ *sale) sale { return s })
+	}
+	throughSteps := func(steps string) job {
+		return inYAML("passed: {from: records, steps: [" + steps + "]}\n" +
+			"states: {prices: {latest: {from: passed, key: item, fields: [price]}}}")
+	}
+	const (
+		keepLast = "{dedup: {by: [item], keep: last}}, {group_by: [item]}, {aggregate: {price: sum(price)}}"
+		lookup   = "{lookup: {state: seen, key: price, as: s}}, {filter: s.n > 0}"
+	)
+	for name, newJob := range map[string]job{
+		"YAML keep last":           inYAML("prices: {from: records, steps: [" + keepLast + "]}"),
+		"YAML lookup, keep last":   inYAML("prices: {from: records, steps: [" + lookup + ", " + keepLast + "]}"),
+		"YAML lookup, table":       throughSteps(lookup),
+		"YAML dedup, table":        throughSteps("{dedup: {by: [price]}}"),
+		"YAML repartition, table":  throughSteps("{repartition: {into: 4}}"),
+		"Go DedupLast":             inGo(func(s sales) sales { return s }, toDedup),
+		"Go Shuffle and DedupLast": inGo(shuffled, toDedup),
+		"Go Shuffle and table":     inGo(shuffled, toTable),
+		"Go Dedup and table":       inGo(unique, toTable),
+		"Go Lookup and table":      inGo(lookedUp, toTable),
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := e2e.FakeBrokers(t)
+			b.Topic("prices", 3)
+			test(t, b, newJob(t, b))
+		})
+	}
+}
+
+func TestTheLaterTimestampWinsInADedupAndAfterOtherStages(t *testing.T) {
+	t.Parallel()
+	for _, size := range []int{7, 1000} {
+		forEachPath(t, size, func(t *testing.T, b *e2e.Brokers, j *e2e.Job) {
+			rng := rand.New(rand.NewPCG(1, uint64(size)))
+			start := time.Now()
+			var all []*kgo.Record
+			prices := map[*kgo.Record]int{}
+			for i, ms := range rng.Perm(150) {
+				r := priced(fmt.Sprint("item", rng.IntN(15)), i+1, rng.Int32N(3), start.Add(time.Duration(ms)*time.Millisecond))
+				all = append(all, r)
+				prices[r] = i + 1
+			}
+			b.Send(all[:100]...)
+			j.Run(0)
+			j.Holds("prices", latestPrices(all[:100], prices)...)
+			j.Succeeds("replay", "--verify")
+			j.Succeeds("migrate", "--rebuild", "all")
+			b.Send(all[100:]...)
+			j.Run(0)
+			j.Holds("prices", latestPrices(all, prices)...)
+		})
+	}
+}
+
+func TestKeepLastPassesNullKeysWhateverTheirTimestamps(t *testing.T) {
+	t.Parallel()
+	b := e2e.FakeBrokers(t)
+	b.Topic("prices", 2)
+	j := e2e.NewJob(t, b, `pipeline: shop
+connections: {kafka: {brokers: BROKERS}}
+sources:
+  records: {kafka: {topics: [prices], group: off}, decode: json, types: {id: string, price: int}}
+streams:
+  total: {from: records, steps: [{dedup: {by: [id], keep: last}}, {aggregate: {price: sum(price)}}]}
+`)
+	now := time.Now()
+	b.Send(priced("tea", 1, 0, now), priced("tea", 2, 1, now.Add(-time.Second)))
+	j.Run(0)
+	j.Holds("total", "3")
+}
+
+func TestTimestampsFollowTheirDedup(t *testing.T) {
+	t.Parallel()
+	b := e2e.FakeBrokers(t)
+	b.Topic("prices", 2)
+	j := e2e.NewJob(t, b, `pipeline: shop
+connections: {kafka: {brokers: BROKERS}}
+sources:
+  records: {kafka: {topics: [prices], group: off}, decode: json, types: {item: string, price: int}}
+streams:
+  total: {from: records, steps: [{dedup: {by: [item], keep: last}}, {aggregate: {price: sum(price)}}]}
+`)
+	now := time.Now()
+	b.Send(priced("tea", 2, 0, now))
+	j.Run(0)
+	j.Replace("total: {from", "costs: {from")
+	j.Succeeds("migrate", "--rename", "total=costs")
+	b.Send(priced("tea", 1, 1, now.Add(-time.Second)))
+	j.Run(0)
+	j.Holds("costs", "2")
+	j.Replace("{dedup: {by: [item], keep: last}}, ", "")
+	j.Succeeds("migrate", "--rebuild", "costs")
+	j.Run(0)
+	j.Holds("costs", "3")
+}
+
 func TestATombstoneIsKeptUntilAllPartitionsAreReadPastIt(t *testing.T) {
 	t.Parallel()
 	forEachTable(t, 1, func(t *testing.T, b *e2e.Brokers, j *e2e.Job) {
