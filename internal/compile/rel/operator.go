@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/types"
+	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -31,6 +32,8 @@ type Exchange struct {
 	Results []Column      `json:",omitempty"` // the columns that the operator computes
 	// NullKeys is for a Join, a StateLookup, a Dedup, and a TopN that takes the place of a Dedup.
 	NullKeys plan.NullKeys `json:",omitzero"`
+	// KeyPairs is set in YAML, for a Join and a StateLookup. It has an element for each column of the key that the file names.
+	KeyPairs []KeyPair `json:"-"`
 	// KeepsCopy makes the operator store the updating rows that it receives even if Deriver.NeedsCopy does not require
 	// it. That is needed if it has not received all current rows of its producers through the steps that it has now.
 	KeepsCopy bool `json:",omitempty"`
@@ -39,6 +42,12 @@ type Exchange struct {
 	// Forgets is set for a View or an Events whose input is the updates of windows. It drops the rows of a window that
 	// much batch time after the window has closed. An Events emits nothing for them.
 	Forgets time.Duration `json:",omitempty"`
+}
+
+// KeyPair describes the two values that must be equal in a column of a key. Side 1 of a StateLookup is its state.
+type KeyPair struct {
+	Names [2]string     // by side, for messages
+	Kinds [2][]vec.Kind // by side and path
 }
 
 // Input is one path into an operator.

@@ -1,7 +1,6 @@
 package yaml_test
 
 import (
-	"slices"
 	"strings"
 	"testing"
 
@@ -79,20 +78,4 @@ streams:
 		enginetest.Input{"timed": {timedRecord("a", 9, 100), timedRecord("b", 5, 102), timedRecord("a", 7, 101), timedRecord("a", 0, 200)}},
 		enginetest.Input{})
 	wantCounted(t, r, "s", "", "[7,5,2] [9,7,1] [9,9,1]")
-}
-
-func TestWarningsOfJoinKeys(t *testing.T) {
-	for settings, want := range map[string]string{
-		"on: {n: n}":                  "",
-		"on: {n: n}, nulls: equal":    "",
-		"on: {n: n}, nulls: distinct": "",
-		"on: {k: k}":                  "",
-		"on: {u: k}":                  "values of different types",
-	} {
-		warnings := mustPlan(t, plainHead+"streams:\n  j: {from: plain, steps: [{join: {with: table, unbounded: true, as: r, "+settings+"}}, "+
-			"{aggregate: {n: count()}}]}\n").Report.Warnings
-		if found := slices.ContainsFunc(warnings, func(w string) bool { return strings.Contains(w, want) }); found != (want != "") {
-			t.Errorf("%s: %q", settings, warnings)
-		}
-	}
 }

@@ -78,6 +78,7 @@ type captureStep struct {
 	timed  bool            // the table goes by event time
 	remove *scalar.Program // nil for none
 
+	keyTypes         keyReporters
 	newRows, removed []int32
 	err              error // the batch is too large
 }
@@ -102,6 +103,7 @@ func newCapture(at site, d *stages.Step) *captureStep {
 				s.sender.Topic = at.f.column(k.Column)
 			}
 		}
+		s.keyTypes = at.t.newKeyReporters(d, s.sender.Keys)
 		if s.remove != nil {
 			s.sender.RemoveReads = at.f.columns(d.Input.Remove.Columns())
 		}
@@ -125,6 +127,7 @@ func (s *captureStep) take(d *decode.Changes, sel []int32, times *vec.Column) {
 		s.removed = s.match(s.remove, b.NewRows, s.removed[:0])
 		b.Removed, b.NewRows = s.removed, s.t.withoutFailed(s.f, b.NewRows)
 	}
+	s.keyTypes.see(s.t, b.NewRows)
 	decoded := cdc.Decoded{Columns: d.Columns, Events: d.Events, Taken: d.Taken, SetOld: d.SetOld}
 	if err := s.sender.SendBlock(s.t.tc, &decoded, b); err != nil {
 		s.err = tooLarge(phrase.Plain("table "+s.sender.Table), err)

@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/op/asof"
 	"github.com/tridentd/tridentd/internal/op/decode"
 	"github.com/tridentd/tridentd/internal/op/join"
+	"github.com/tridentd/tridentd/internal/op/keytypes"
 	"github.com/tridentd/tridentd/internal/op/stamps"
 	"github.com/tridentd/tridentd/internal/op/stored"
 	"github.com/tridentd/tridentd/internal/op/topn"
@@ -29,6 +30,8 @@ func Compile(logical *rel.Plan, names *catalog.Catalog) *plan.Plan {
 	g, c := stages.Cut(logical), newCompiler(names, logical)
 	c.noteFailurePolicy(g)
 	c.ordering = newOrdering(g, names.Sinks)
+	var keyPairs []*keytypes.Pair
+	keyPairs, c.watchedKeys = watchedKeys(g)
 	p := &plan.Plan{Computation: plan.Computation{Exchanges: c.exchanges(g), Copies: stored.Copies(g)}}
 	for _, s := range g.Sources {
 		src := names.Sources[s.Scan.Source].Connector
@@ -62,6 +65,7 @@ func Compile(logical *rel.Plan, names *catalog.Catalog) *plan.Plan {
 			p.Exchanges[x.ChangeSlot()].OwnState().Untyped = stored.UntypedOf(x)
 		}
 	}
+	keytypes.Install(p, keyPairs)
 	return p
 }
 
@@ -74,6 +78,8 @@ type compiler struct {
 	arguments *catalog.Format         // of a query; nil in a pipeline
 	needs     func(*stages.Step) bool // selects the steps that run; nil for all
 	retracts  bool                    // the tasks take the old rows of an operator, and send retractions
+
+	watchedKeys map[*stages.Operator][]watchedKey // nil in a fill
 
 	failsViews bool // see stages.Graph
 	blames     bool // what happens to a failing row can depend on the operators that it was going to

@@ -14,19 +14,23 @@ func (t *task) countedEntry(at site, s *stages.Step) branch {
 	if x, ok := s.Node.(*rel.JoinIndex); ok { // it counts a row once for all its inputs
 		return branch{newIndexStep(at, s, x)}
 	}
-	return append(branch{&countStep{at, s.To.Slot, newKeySampler(at.f, s)}}, t.newEntry(at, s)...)
+	count := &countStep{site: at, slot: s.To.Slot, keys: newKeySampler(at.f, s)}
+	count.keyTypes = t.newKeyReporters(s, count.keys.columns)
+	return append(branch{count}, t.newEntry(at, s)...)
 }
 
 // countStep counts the rows of one path to an operator, samples their keys, and passes them on.
 type countStep struct {
 	site
-	slot int // of the operator
-	keys keySampler
+	slot     int // of the operator
+	keys     keySampler
+	keyTypes keyReporters
 }
 
 func (s *countStep) run(sel []int32) []int32 {
 	s.t.countSent(s.slot, len(sel))
 	s.keys.sample(s.t, s.slot, sel)
+	s.keyTypes.see(s.t, sel)
 	return sel
 }
 

@@ -176,6 +176,7 @@ type upsertStep struct {
 	keyPrograms []*scalar.Program
 	keyColumns  []*vec.Column // that keyPrograms read
 	keys        []vec.Column
+	keyTypes    keyReporters
 	remove      *scalar.Program // nil for none
 	values      []*vec.Column
 	times       *vec.Column // event times of the records; nil unless a TTL or a history goes by them
@@ -210,6 +211,7 @@ func newUpsert(at site, d *stages.Step, to *rel.Latest) *upsertStep {
 		s.keyPrograms = append(s.keyPrograms, s.f.compile(x))
 		s.keyColumns = append(s.keyColumns, s.f.columns(x.Columns())...)
 	}
+	s.keyTypes = t.newKeyReporters(d, s.stored[len(s.values):])
 	if out.expires || to.History > 0 {
 		s.times = t.times
 	}
@@ -225,7 +227,9 @@ func (s *upsertStep) run(sel []int32) []int32 {
 		sel = s.t.withoutFailed(s.f, sel)
 	}
 	removed := s.removed
-	for _, i := range s.withinRowLimit(s.withKeys(sel), s.stored) {
+	sel = s.withinRowLimit(s.withKeys(sel), s.stored)
+	s.keyTypes.see(s.t, sel)
+	for _, i := range sel {
 		for len(removed) > 0 && removed[0] < i { // rejected for its key
 			removed = removed[1:]
 		}

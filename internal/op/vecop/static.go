@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/op/decode"
+	"github.com/tridentd/tridentd/internal/op/keytypes"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -158,6 +159,6 @@ func keyTypeWarning(table string, key value.Value, stored string) plan.Warning {
 	return plan.Warning{
 		Subject: "lookup in " + table,
 		Text:    fmt.Sprintf("the key %.80s is a %s and finds no row, because the table's keys are %ss", key, keyTypeOf(key), stored),
-		Remedy:  remedyKeyTypes,
+		Remedy:  keytypes.Remedy,
 	}
 }

@@ -8,12 +8,11 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/op/keytypes"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // This file rejects the rows that miss their row of a static table only because one key is a number and the other a string.
-
-const remedyKeyTypes = "declare the same type for both under types, or convert the key with string() or int()"
 
 // rejectMistyped returns the rows of sel that it does not reject.
 func (s *tableLookupStep) rejectMistyped(sel []int32) []int32 {
@@ -34,7 +33,7 @@ func (s *tableLookupStep) rejectMistyped(sel []int32) []int32 {
 		cause := fmt.Sprintf("the key %.80s is a %s, but table %s has it as a %s",
 			key, keyTypeOf(key), s.lookup.Table.Name, keyTypeOf(respelled(key)))
 		s.t.rejected = append(s.t.rejected, rejection{
-			record: s.f.records[r], kind: plan.RejectBad, step: s.label, cause: cause, remedy: phrase.Plain(remedyKeyTypes),
+			record: s.f.records[r], kind: plan.RejectBad, step: s.label, cause: cause, remedy: phrase.Plain(keytypes.Remedy),
 		})
 	}
 	return kept

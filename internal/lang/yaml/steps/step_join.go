@@ -405,7 +405,7 @@ func (s *joinStep) separateNulls(p *path, side int) rel.Column {
 
 func (s *joinStep) checkResults(c *typeChecker) {
 	var e *bind.Env
-	s.warnOfKeys(c)
+	s.operator.KeyPairs = s.keyPairs()
 	s.operator.NullKeys.Occur = slices.ContainsFunc(s.keyTypes, canBothBeNull)
 	if s.operator.Interval() && c.Builder.Retracted(s.operator) {
 		e = s.retractIntervalJoin(c)
@@ -436,14 +436,16 @@ func canBothBeNull(sides [2][]types.Type) bool {
 
 func isNullable(t types.Type) bool { return t.Nullable }
 
-// warnOfKeys warns of keys that may fail to match where the user expects it.
-func (s *joinStep) warnOfKeys(c *typeChecker) {
-	for i, pair := range s.on {
-		left, right := s.keyTypes[i][0], s.keyTypes[i][1]
-		if len(left) > 0 && len(right) > 0 && left[0].Type != right[0].Type {
-			c.Warn("%s: %s is %s and %s is %s, and values of different types, such as 7 and \"7\", never match; "+
-				"declare the same type for both under types", s.label, pair[0].name, pipeline.TypeText(left[0]),
-				pair[1].name, pipeline.TypeText(right[0]))
+// keyPairs returns rel.Exchange.KeyPairs.
+func (s *joinStep) keyPairs() (all []rel.KeyPair) {
+	for i, on := range s.on {
+		pair := rel.KeyPair{Names: [2]string{on[0].name + " of " + s.stream.name, on[1].name + " of " + s.with.Str()}}
+		for side, onPaths := range s.keyTypes[i] {
+			for _, t := range onPaths {
+				pair.Kinds[side] = append(pair.Kinds[side], t.Kind)
+			}
 		}
+		all = append(all, pair)
 	}
+	return all
 }

@@ -284,6 +284,7 @@ func (s *lookupStep) checkResults(c *typeChecker) {
 				s.checkKey(c, s.exprs[i], what, k.Type, have[i])
 			}
 		}
+		l.KeyPairs = s.keyPairs(key)
 		if s.asOf == nil {
 			c.checkLateness(s.stepDecl, l)
 			s.warnOfStaleness(c)
@@ -294,6 +295,19 @@ func (s *lookupStep) checkResults(c *typeChecker) {
 		c.times[l] = bindHidden(e, "%s", bind.FieldText(s.asOf.Text))
 	}
 	c.continueAfter(s.stepDecl, e)
+}
+
+// keyPairs returns rel.Exchange.KeyPairs, given the key of the state.
+func (s *lookupStep) keyPairs(key []types.Field) (all []rel.KeyPair) {
+	for i, k := range key {
+		pair := rel.KeyPair{Names: [2]string{s.exprs[i].Parsed.String() + " of " + s.stream.name, k.Name + " of " + s.looksUp.Text}}
+		for _, have := range s.keyTypes {
+			pair.Kinds[0] = append(pair.Kinds[0], have[i].Kind)
+		}
+		pair.Kinds[1] = []vec.Kind{k.Type.Kind}
+		all = append(all, pair)
+	}
+	return all
 }
 
 // warnOfStaleness warns of a lookup in an aggregate whose rows keep changing, and shows the join that follows them.
