@@ -267,7 +267,7 @@ func (r *reader) statement(n *ast.Node, at int) {
 		r.Skipped[skippedSchemas]++
 	case *ast.Node_SelectStmt, *ast.Node_DoStmt:
 		r.setConfig(n)
-		r.warnOfSetConfig(n, at)
+		r.refuseSetConfig(n, at)
 		r.other(n, at)
 	case *ast.Node_ViewStmt:
 		r.view(s.ViewStmt, at)

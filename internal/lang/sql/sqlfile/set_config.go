@@ -126,11 +126,10 @@ func (r *reader) pathTextOfCall(call *ast.FuncCall) string {
 	return strings.Join(args, ",")
 }
 
-// warnOfSetConfig warns if a skipped statement sets the time zone or another part of the locale.
-func (r *reader) warnOfSetConfig(n *ast.Node, at int) {
+// refuseSetConfig reports a skipped statement that sets the time zone or another part of the locale.
+func (r *reader) refuseSetConfig(n *ast.Node, at int) {
 	if name, _ := setConfigOf(n); localeSetters[name] != nil {
-		line, _ := r.Position(at)
-		r.warnf("set_config in line %d has no effect; write SET %s = … instead", line, name)
+		r.errorf(at, "write SET "+name+" = … instead, or remove the statement", "set_config cannot change %s", name)
 	}
 }
 
