@@ -65,7 +65,7 @@ var changeSteps = []changeStep{
 	func(r *rand.Rand, in, other string) (string, string) {
 		kind := pick(r, [2]string{"semi", ""}, [2]string{"anti", "NOT"})
 		return fmt.Sprintf("{join: {with: %s, kind: %s, on: {v: v}, unbounded: true}}", other, kind[0]),
-			fmt.Sprintf("SELECT id, g, v FROM %s l WHERE %s EXISTS (SELECT 1 FROM %s o WHERE o.v IS l.v)", in, kind[1], other)
+			fmt.Sprintf("SELECT id, g, v FROM %s l WHERE %s EXISTS (SELECT 1 FROM %s o WHERE o.v = l.v)", in, kind[1], other)
 	},
 }
 
