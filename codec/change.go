@@ -55,6 +55,8 @@ type ChangeOrigin struct {
 	Shards bool
 	// SharedKeys says that a key stands for the same row on all servers and in all database tables.
 	SharedKeys bool
+	// AcceptedRisks names the risks that do not stop the run, as debezium.Format.AcceptRisks takes them.
+	AcceptedRisks []string
 }
 
 // RowImage is a row, or a part of one. The zero value stands for no row.

@@ -147,12 +147,16 @@ func (c *capturer[K, V]) add(rc *rec, from codec.ChangeEvent[V]) {
 	}
 	e.Shards = from.Origin.Shards
 	e.SharedKeys = from.Origin.SharedKeys
+	e.Accepted = debezium.RisksNamed(from.Origin.AcceptedRisks)
 	if c.timed {
 		e.Time = rc.time
 	}
 	e.Unlogged, e.Unverified = c.keyAmong(from.Origin.Unlogged) != "", from.Origin.Unverified
 	if column := c.keyAmong(from.Origin.Unkeyed); column != "" {
-		rc.tc.Warn(cdc.UnkeyedWarning(c.schema.Name, column))
+		if err := cdc.CheckUnkeyed(rc.tc, &e, c.schema.Name, column); err != nil {
+			rc.fail(err)
+			return
+		}
 	}
 	if !rc.try(c.b, c.step, func() error { return c.encode(&from, &e) }) {
 		return

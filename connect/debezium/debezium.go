@@ -187,6 +187,22 @@ func (f Format[V]) SharedKeys() Format[V] {
 	return f
 }
 
+// AcceptRisks lets a table continue, with a warning, at events that do not show whether it is still right. By default
+// they stop the run.
+//
+//   - "other_key": the table's key is not the primary key, and an update lacks the old row, or the key is not unique.
+//   - "null_arrays": an update without the old row sets a large array to null, as for an unchanged TOAST value.
+//   - "new_log": the database's log position goes back while its time advances, as after a restore.
+func (f Format[V]) AcceptRisks(names ...string) Format[V] {
+	for _, name := range names {
+		if f.err == nil && !slices.Contains(debezium.RiskNames, name) {
+			f.err = fmt.Errorf("debezium: AcceptRisks: %q is not one of %q", name, debezium.RiskNames)
+		}
+	}
+	f.options.Accepted |= debezium.RisksNamed(names)
+	return f
+}
+
 // Topic fills the string field for the given column with the topic of each event, or the path of its file, instead of
 // reading it from the event. Make it part of a table's key to keep the rows of several shards whose IDs overlap. Each
 // topic then counts as a server of its own, so a truncate deletes only the rows of its topic.
@@ -299,6 +315,7 @@ func (f Format[V]) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
 func (f Format[V]) New() codec.Decode[codec.ChangeEvent[V]] {
 	d := &decoder[V]{rows: codec.JSON[V]().New(), names: debezium.Names(f.columns), zeros: f.zeros, topicColumn: f.topic}
 	d.events = debezium.NewDecoder(f.options, f.columns, f.newReader, &d.mem)
+	d.acceptedRisks = f.options.Accepted.Names()
 	d.whole, d.whole.NewReader = f.whole, f.newReader
 	d.inspector = debezium.InspectJSON(f.options.Flattened)
 	if f.registry != nil {
@@ -321,6 +338,8 @@ type decoder[V any] struct {
 
 	topicColumn string // see Format.Topic
 	topic       string
+
+	acceptedRisks []string // see Format.AcceptRisks
 }
 
 // SetTopic is how package engine announces the topic of the records that follow.
@@ -372,6 +391,7 @@ func (d *decoder[V]) Decode(r *batch.Record, into *codec.ChangeEvent[V]) error {
 	into.Origin.PartialSnapshots = e.Snapshots == debezium.PartialSnapshots
 	into.Origin.OneServer = e.OneServer
 	into.Origin.SharedKeys = e.SharedKeys
+	into.Origin.AcceptedRisks = d.acceptedRisks
 	into.Origin.Shards = e.Shards || d.topicColumn != ""
 	if d.topicColumn != "" || e.NeedsTopic(r) {
 		e.Position = e.Position.InTopic(d.topic)

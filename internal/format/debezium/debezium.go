@@ -33,8 +33,8 @@ type Options struct {
 	Placeholder string
 	// Flattened says that the transform ExtractNewRecordState has replaced each event with its row.
 	Flattened bool
-	// Binary is the connector's binary.handling.mode, one of BinaryModes. If it is empty, text is read as base64, and
-	// Decoder.HexLike reports the text that may be hexadecimal.
+	// Binary is the connector's binary.handling.mode, one of BinaryModes. If it is empty, text is read as base64. Text
+	// that is also hexadecimal is then an error, unless it is short: see Decoder.HexLike.
 	Binary string
 	// OneServer says that all events come from one server, even if their source.name differs.
 	OneServer bool
@@ -42,6 +42,8 @@ type Options struct {
 	Shards bool
 	// SharedKeys says that a key stands for the same row on all servers and in all database tables.
 	SharedKeys bool
+	// Accepted has the risks that do not stop the run.
+	Accepted Risks
 	// Snapshots says what to do with the rows that a new snapshot lacks.
 	Snapshots Snapshots
 
@@ -161,6 +163,7 @@ type Event struct {
 	Shards      bool      // see Options
 	SharedKeys  bool      // see Options
 	Snapshots   Snapshots // see Options
+	Accepted    Risks     // see Options
 	// Row is the new row. For a delete or a tombstone it holds what is known of the old one, often only the key.
 	Row []value.Value
 	// Before is what is known of the old row of an update; otherwise nil.
@@ -173,7 +176,7 @@ type Event struct {
 	// Unverified marks a delete in which any value may be a default, because it has neither a schema nor a record key.
 	Unverified bool
 	// Unkeyed lists the columns whose changes an update without an old row hides, because they are not in the record's
-	// key. It is taken from the first such record, and is only fit for a warning.
+	// key. It is taken from the first such record, so no row may depend on it.
 	Unkeyed []int
 }
 
@@ -196,6 +199,7 @@ type Decoder struct {
 	shards      bool
 	sharedKeys  bool
 	snapshots   Snapshots
+	accepted    Risks
 	mem         *vec.Arena
 	placeholder placeholder
 	keys        schemaid.Keys
@@ -227,6 +231,7 @@ func NewDecoder(o Options, columns []Column, newReader NewReader, mem *vec.Arena
 	d.oneServer = o.OneServer
 	d.shards = o.Shards
 	d.snapshots = o.Snapshots
+	d.accepted = o.Accepted
 	d.sharedKeys = o.SharedKeys
 	d.omitsNulls = o.OmitsNulls
 	newReader = withRenamed(newReader, o.Renamed)
@@ -314,6 +319,7 @@ func (d *Decoder) locate(r *batch.Record, e *Event) {
 	e.OneServer = d.oneServer
 	e.Shards = d.shards
 	e.Snapshots = d.snapshots
+	e.Accepted = d.accepted
 	e.SharedKeys = d.sharedKeys
 	if d.oneServer {
 		e.Position.Log = 0
@@ -353,7 +359,7 @@ func (d *Decoder) update(r *batch.Record, e *Event) {
 	}
 	if d.unkeyed == nil {
 		d.unkeyed = []int{}
-		if key, readable, _ := d.key(r); readable { // a warning is not worth a failure
+		if key, readable, _ := d.key(r); readable { // this check is not worth a bad record
 			d.unkeyed = appendIndices(d.unkeyed, len(key), func(i int) bool { return key[i].IsNull() })
 		}
 	}

@@ -39,7 +39,7 @@ func debeziumField() *setting.Field {
 			},
 			{
 				Name: "binary", Kind: setting.Enum, Enum: debezium.BinaryModes,
-				Default: "base64, with a warning if a value is also hex",
+				Default: "base64; a value that looks like hex is a bad record",
 				Doc:     "The connector's `binary.handling.mode`, for strings that are declared as `bytes`.",
 			},
 			{
@@ -77,6 +77,11 @@ func debeziumField() *setting.Field {
 				Name: "snapshots", Kind: setting.Enum, Enum: []string{"whole", "partial"}, Default: "none",
 				Doc: "Whether a table deletes (`whole`) or keeps (`partial`) the rows that a [new snapshot](formats.md#a-new-snapshot) " +
 					"lacks. By default the run stops.",
+			},
+			{
+				Name: "accept_risks", Kind: setting.List, Item: &setting.Field{Kind: setting.Enum, Enum: debezium.RiskNames},
+				Default: "none", Example: "accept_risks: [new_log]",
+				Doc: "The [risks](formats.md#events-that-leave-a-doubt) that do not stop the run.",
 			},
 			{
 				Name: "transactions", Kind: setting.Name, Default: "none", Example: "transactions: commits",
@@ -117,6 +122,7 @@ func (b *reader) readDebezium(s *Source, dir string) {
 		d.Changes.OmitsNulls = omits.Bool
 	}
 	d.Changes.Snapshots = snapshotKinds[n.Get("snapshots").Str()]
+	d.Changes.Accepted = debezium.RisksNamed(n.Get("accept_risks").Texts())
 	if scales := n.Get("scales"); scales != nil {
 		d.Changes.Scales = map[string]int{}
 		for _, name := range scales.Keys {

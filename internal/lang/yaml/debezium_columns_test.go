@@ -51,7 +51,7 @@ func countingBodies(t *testing.T, settings string, format debezium.Format[bodyRo
 	return map[string]*engine.Pipeline{"Go": inGo, "YAML": parsed(t, `
 pipeline: p
 sources:
-  events: {kafka: {brokers: ["b:9092"], topics: [t]}, decode: {debezium: {format: json`+settings+`}}, types: {body: string}}
+  events: {kafka: {brokers: ["b:9092"], topics: [t]}, decode: {debezium: {accept_risks: [events_as_rows]`+settings+`}}, types: {body: string}}
 streams:
   bodies: {from: events, steps: [{set: {b: 'body ?? ""'}}, {group_by: [b]}, {aggregate: {n: count()}}]}
 `)()}

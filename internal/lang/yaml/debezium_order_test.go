@@ -108,7 +108,11 @@ func TestChangeEventsFollowTheCommitOrder(t *testing.T) {
 			"map[]",
 		},
 	} {
-		for front, f := range frontEnds(t) {
+		fronts := frontEnds(t)
+		if name == "a binlog that has been reset" {
+			fronts = frontEndsWith(t, debezium.JSON[document]().AcceptRisks("new_log"), "accept_risks: [new_log]")
+		}
+		for front, f := range fronts {
 			if got := f.bodies(t, tc.in...); got != tc.want {
 				t.Errorf("%s in %s: %s, want %s", name, front, got, tc.want)
 			}

@@ -82,7 +82,8 @@ func TestServersHaveTheirOwnLogs(t *testing.T) {
 			"west first":    {{"events/1": tc.west}, {"events/0": tc.east}},
 			"one partition": oneByOne("events", alternating...),
 		} {
-			for front, f := range frontEndsWith(t, debezium.JSON[document]().SharedKeys(), "shared_keys: true") {
+			format := debezium.JSON[document]().SharedKeys().AcceptRisks("new_log")
+			for front, f := range frontEndsWith(t, format, "shared_keys: true, accept_risks: [new_log]") {
 				if got := f.bodies(t, in...); got != tc.want {
 					t.Errorf("%s in %s, %s: %s, want %s", name, front, order, got, tc.want)
 				}

@@ -228,9 +228,9 @@ func TestMisspeltFieldOfASchemaInARegistry(t *testing.T) {
 		{"avro, decode_key: avro", "_key.amont", "key of " + misspelt, []string{avro}},
 		{"protobuf", "amont", misspelt, []string{proto}},
 		{"protobuf", "amount", "", []string{proto}},
-		{"{debezium: {format: avro}}", "amont", misspelt, []string{record("AVRO", envelope, 2, 'c', 2)}},
-		{"{debezium: {format: avro, flattened: true}}", "amont", misspelt, []string{avro}},
-		{"debezium", "amont", misspelt, []string{`{"schema":null,"payload":{"op":"c","after":{"amount":1}}}`}},
+		{"{debezium: {format: avro, accept_risks: [events_as_rows]}}", "amont", misspelt, []string{record("AVRO", envelope, 2, 'c', 2)}},
+		{"{debezium: {format: avro, flattened: true, accept_risks: [events_as_rows]}}", "amont", misspelt, []string{avro}},
+		{"{debezium: {accept_risks: [events_as_rows]}}", "amont", misspelt, []string{`{"schema":null,"payload":{"op":"c","after":{"amount":1}}}`}},
 		{"debezium", "_op", "", []string{`{"op":"c","after":{"amount":1}}`}},
 	} {
 		expectWarning(t, tc.decode+", "+tc.field, parsed(t, fmt.Sprintf(`
@@ -271,11 +271,24 @@ func TestRowsThatMaySurviveATruncate(t *testing.T) {
 	}{
 		"another name":                  {[]string{in("old", "c", 10), in("new", "t", 20)}, "under an earlier name"},
 		"the same name":                 {[]string{in("new", "c", 10), in("new", "t", 20)}, ""},
-		"a snapshot of an unknown row":  {[]string{in("new", "t", 20), snapshot}, "no event has inserted"},
 		"a snapshot of an inserted row": {[]string{in("new", "t", 20), in("new", "c", 30), snapshot}, ""},
 	} {
 		for front, f := range frontEnds(t) {
 			expectWarning(t, name+" in "+front, f.build(), tc.warning, tc.records...)
 		}
+	}
+	for front, f := range frontEnds(t) {
+		f.expectStop(t, "a snapshot of an unknown row in "+front, "no event has inserted", in("new", "t", 20), snapshot)
+	}
+}
+
+func TestAnUpdateMayHideTheChangeOfAnotherKey(t *testing.T) {
+	update := eventAt("u", 1, "a", postgresAt(10, 11, 1))
+	for front, f := range byOwner(t, "debezium", debezium.JSON[document]()) {
+		f.expectStop(t, front, "other_key", update)
+	}
+	accepting := debezium.JSON[document]().AcceptRisks("other_key")
+	for front, f := range byOwner(t, "{debezium: {accept_risks: [other_key]}}", accepting) {
+		expectWarning(t, front, f.build(), "not in the records' keys", update)
 	}
 }

@@ -22,6 +22,8 @@ type ColumnSender struct {
 	AppendKey func(dst []byte, k int, c *vec.Column, i int) []byte
 	// Reject rejects row i as a bad record.
 	Reject func(i int32, cause string)
+	// Stop fails the batch after the block.
+	Stop func(error)
 
 	before      vec.Column // converts a value of an old row
 	key, oldKey []byte
@@ -65,7 +67,7 @@ func (s *ColumnSender) SendBlock(tc *plan.TaskContext, d *Decoded, b Block) erro
 			Origin: plan.Origin{Partition: tc.Partition, Offset: b.Records[i].Offset},
 			Hidden: takeFirst(&b.Removed, i), Unverified: from.Unverified, Incremental: from.Incremental,
 			OneServer: from.OneServer, Shards: from.Shards || s.Topic != nil, SharedKeys: from.SharedKeys,
-			Snapshots: from.Snapshots, EndsSnapshot: from.Mark == debezium.LastRow,
+			Snapshots: from.Snapshots, Accepted: from.Accepted, EndsSnapshot: from.Mark == debezium.LastRow,
 			Unmarked: from.Op == debezium.OpSnapshot && from.Mark == debezium.Unmarked,
 		}
 		if s.Topic != nil || from.NeedsTopic(&b.Records[i]) {
@@ -111,7 +113,10 @@ func (s *ColumnSender) sendRow(tc *plan.TaskContext, d *Decoded, i int32, e *Eve
 		return nil
 	}
 	if k := s.keyAmong(d, from.Unkeyed); k >= 0 {
-		tc.Warn(UnkeyedWarning(s.Table, s.KeyTexts[k]))
+		if err := CheckUnkeyed(tc, e, s.Table, s.KeyTexts[k]); err != nil {
+			s.Stop(err)
+			return nil
+		}
 	}
 	e.Before, e.Unlogged = s.encodeOldRow(d, from), s.keyAmong(d, from.Unlogged) >= 0
 	if s.readOldKey(d, i) && !slices.Equal(s.oldKey, s.key) {

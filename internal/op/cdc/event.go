@@ -44,7 +44,8 @@ type Event struct {
 	Snapshots debezium.Snapshots // see debezium.Options
 	// OneServer and Shards are those of debezium.Options. A topic in the key implies Shards.
 	OneServer, Shards bool
-	SharedKeys        bool // see debezium.Options
+	SharedKeys        bool           // see debezium.Options
+	Accepted          debezium.Risks // see debezium.Options
 
 	// Time is the event time of a new row, if the table needs it. For another event it is the fallback for Position.Time.
 	Time int64
@@ -81,7 +82,7 @@ func Nanos(millis int64) int64 {
 func (e *Event) DeleteOf(oldKey []byte) *Event {
 	return &Event{
 		Op: debezium.OpDelete, Position: e.Position, Table: e.Table, KeyChange: true, Key: oldKey, Origin: e.Origin,
-		Before: e.Before, Time: e.Time, SharedKeys: e.SharedKeys, Snapshots: e.Snapshots,
+		Before: e.Before, Time: e.Time, SharedKeys: e.SharedKeys, Snapshots: e.Snapshots, Accepted: e.Accepted,
 	}
 }
 
@@ -127,6 +128,7 @@ func readEvent(b []byte) (Event, error) {
 	e := Event{Op: debezium.Op(r.Byte()), KeyChange: r.Bool(), Position: debezium.ReadPosition(r), Table: r.String()}
 	// The settings are not stored. These values cause no stop, which no edit of the pipeline could end.
 	e.SharedKeys = true
+	e.Accepted = debezium.AllRisks
 	e.Snapshots = debezium.PartialSnapshots
 	e.Key, e.Row = r.Bytes(), r.Bytes()
 	for range r.Count(1) {

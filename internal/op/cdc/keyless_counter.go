@@ -106,7 +106,7 @@ func (o *counter) apply(deltas [][]byte) error {
 	return nil
 }
 
-// take applies one event. A delete that finds no copy is a bad record if its row may be incomplete.
+// take applies one event. A delete that finds no copy is a bad record.
 func (o *counter) take(e *Event) error {
 	switch {
 	case e.Op != debezium.OpDelete:
@@ -117,11 +117,9 @@ func (o *counter) take(e *Event) error {
 		return reject(o.context, o.name, e,
 			"the table has no primary key, and no row like the old row of the event, which may be incomplete", wholeRowsRemedy)
 	default:
-		o.context.Warn(plan.Warning{
-			Subject: "table " + o.name + ", missing row",
-			Text:    "the table has no primary key, and no row like the old row of an update or a delete, so none is removed",
-			Remedy:  "check that the events begin with a snapshot and have whole old rows; after ALTER TABLE, take a new snapshot",
-		})
+		return reject(o.context, o.name, e, "the table has no primary key, and no row like the old row of the event",
+			"the events may not begin with a snapshot, or ALTER TABLE may have changed the rows; "+
+				"set on_bad_record to skip, and let the connector take a new snapshot")
 	}
 	return nil
 }

@@ -68,7 +68,9 @@ func (o *keylessLog) receive(e *Event) error {
 		o.warn(e, v.doubt)
 	}
 	if v.newLog {
-		o.c.Warn(newLogWarning(o.name, e))
+		if err := checkNewLog(o.c, o.name, e); err != nil {
+			return err
+		}
 	}
 	switch {
 	case v.refusal != nil:

@@ -3,7 +3,6 @@ package cdc
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 
@@ -254,18 +253,20 @@ func (o *logReader) arrive(e *Event) error {
 	}
 	start := before.LogStart(e.Position, o.logStarts.of(log))
 	o.logStarts = o.logStarts.with(log, start)
-	o.c.Warn(newLogWarning(o.name, e))
+	if !o.hasSnapshotAfter(e, before) {
+		if err := checkNewLog(o.c, o.name, e); err != nil {
+			return err
+		}
+	}
 	return o.broadcast(&notice{turn: e.turn, at: debezium.Position{Time: start, Log: log}})
 }
 
-func newLogWarning(table string, e *Event) plan.Warning {
-	return plan.Warning{
-		Subject: "table " + table + ", log position",
-		Text: fmt.Sprintf("the database's log position goes back at offset %d of %v while its time advances, "+
-			"as after a restore or a binlog reset; the events are applied as those of a new log",
-			e.Origin.Offset, e.Origin.Partition),
-		Remedy: "if the database has lost changes, truncate and refill its table, or rebuild this one from a new snapshot",
-	}
+// hasSnapshotAfter reports whether a snapshot has read an event's table since the last change of its lane. That snapshot
+// corrects the changes that the database has lost.
+func (o *logReader) hasSnapshotAfter(e *Event, before debezium.Progress) bool {
+	snapshot, hasSnapshot := o.snapshots.of(e.Table, e.Position.Log)
+	last, hasChange := before.LastChange()
+	return hasSnapshot && hasChange && snapshot.Time > last.Time
 }
 
 // request asks the fetch exchange to send a key to the mover.

@@ -63,9 +63,9 @@ func (v *overlap) find(e *Event) int {
 }
 
 // setInOverlap applies an event with a new row if that starts an overlap or belongs to one, and reports whether it has.
-func (o *rules) setInOverlap(x *entry, e *Event, row []byte) bool {
+func (o *rules) setInOverlap(x *entry, e *Event, row []byte) (bool, error) {
 	if !x.live || !e.detailed || e.Op == debezium.OpSnapshot || e.Position.File != 0 { // MySQL checks keys row by row
-		return false
+		return false, nil
 	}
 	v := x.overlapIn(e)
 	repeated := e.Position.Same(x.position) && (e.Position.Unique() || !v.proven)
@@ -76,9 +76,9 @@ func (o *rules) setInOverlap(x *entry, e *Event, row []byte) bool {
 	case adds:
 		v.rows = append(v.rows, version{e.Position, row, e.Hidden})
 	case len(v.rows) == 0:
-		return false
+		return false, nil
 	case repeated && e.Position.Unique():
-		return true
+		return true, nil
 	default:
 		i := v.find(e)
 		if i < 0 {
@@ -88,15 +88,18 @@ func (o *rules) setInOverlap(x *entry, e *Event, row []byte) bool {
 	}
 	if len(v.rows) > maxOverlap {
 		v.rows = v.rows[1:]
-		o.c.Warn(plan.Warning{
+		err := checkRisk(o.c.Warn, e, debezium.OtherKey, plan.Warning{
 			Subject: "table " + o.table + ", duplicate key",
 			Text: fmt.Sprintf("more than %d rows of one transaction have the key %s, so the table cannot follow them all",
 				maxOverlap, value.KeyText(e.Key)),
 			Remedy: "key the table by the primary key",
 		})
+		if err != nil {
+			return false, err
+		}
 	}
 	o.show(x, e, v)
-	return true
+	return true, nil
 }
 
 // deleteInOverlap applies a delete if the key has another row after it, and reports whether it has.

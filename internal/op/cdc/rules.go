@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
@@ -25,7 +26,7 @@ type rules struct {
 	mover    *mover // nil in the table's operator, which applies no event that moves a row
 
 	origins   *origins // see checkSharedKey
-	hasArrays bool     // see warnOfLostArray
+	hasArrays bool     // see checkLostArray
 	// These warnings can apply to every row. A batch shows only the first of each, so later ones are not formatted.
 	warned struct{ unverified, otherServer, unknownServer, snapshot bool }
 }
@@ -48,17 +49,17 @@ func (o *rules) take(x *entry, e *Event) error {
 	}
 	switch {
 	case o.obsolete(x, e) || x.restoresDeleted(e):
-		o.warnOfLateSnapshot(e)
-		return o.ignore(x, e)
+		return cmp.Or(o.checkLateSnapshot(e), o.ignore(x, e))
 	case e.Snapshots == debezium.WholeSnapshots && o.followsNewerSnapshot(e):
 		return o.ignore(x, e)
 	case e.Op == debezium.OpDelete:
 		return o.delete(x, e)
 	case e.Snapshots == debezium.UnknownSnapshots && !x.live && o.followsNewerSnapshot(e):
 		return lateRowError(o.table, e)
-	}
-	if e.Position.Snapshot && len(o.truncated) > 0 {
-		o.warnOfRowAfterTruncate(x, e)
+	case e.Incremental && o.isUnknownAfterTruncate(x, e):
+		const cause = "an incremental snapshot has this row, but no event has inserted it since the last truncate"
+		return reject(o.c, o.table, e, cause, "if the snapshot was running then, the database no longer has the row, so set "+
+			"on_bad_record to skip; otherwise do that too, and take a blocking snapshot")
 	}
 	o.warnIfReadAgain(x, e)
 	return o.set(x, e)
@@ -73,19 +74,37 @@ func (o *rules) obsolete(x *entry, e *Event) bool {
 	return !x.isEmpty() && debezium.Superseded(e.change(), x.last(), e.arrival, o.logStarts.of(e.Position.Log))
 }
 
-// warnOfLateSnapshot warns if an obsolete event is a row that a snapshot may have read after a truncate.
-func (o *rules) warnOfLateSnapshot(e *Event) {
+// chunkLifetime is the longest time for which a connector is taken to hold back a chunk of an incremental snapshot.
+const chunkLifetime = time.Hour
+
+// isUnknownAfterTruncate reports whether a row of an incremental snapshot may have been read before a truncate, and no event
+// has inserted it since. The connector does not discard its chunk at a truncate.
+func (o *rules) isUnknownAfterTruncate(x *entry, e *Event) bool {
+	isRecent := func(truncate debezium.Position) bool {
+		return truncate.SameLog(e.Position) && e.Position.Time-truncate.Time < chunkLifetime.Milliseconds()
+	}
+	return !x.live && o.ttl == nil && e.arrival != debezium.Reread && slices.ContainsFunc(o.truncated[e.Table], isRecent)
+}
+
+// checkLateSnapshot checks if an obsolete event is a row that a snapshot may have read after a truncate.
+func (o *rules) checkLateSnapshot(e *Event) error {
 	late := func(truncate debezium.Position) bool {
 		return e.Position.Time > truncate.Time && o.precedes(e.Position, truncate)
 	}
-	if e.Position.Snapshot && o.hasTruncate(e.Table, late) {
-		o.c.Warn(plan.Warning{
-			Subject: "table " + o.table + ", snapshot",
-			Text: "rows of a snapshot are ignored because their log position is before a truncate, although their time " +
-				"is after it; either the connector's clock is ahead, or the database has been restored",
-			Remedy: "if the database has been restored, take another snapshot more than an hour after the truncate",
-		})
+	if !e.Position.Snapshot || !o.hasTruncate(e.Table, late) {
+		return nil
 	}
+	w := plan.Warning{
+		Subject: "table " + o.table + ", snapshot",
+		Text: "rows of a snapshot are ignored because their log position is before a truncate, although their time " +
+			"is after it; either the connector's clock is ahead, or the database has been restored",
+		Remedy: "if the database has been restored, take another snapshot more than an hour after the truncate",
+	}
+	if e.Incremental { // such a row is often sent long after it was read
+		o.c.Warn(w)
+		return nil
+	}
+	return checkRisk(o.c.Warn, e, debezium.LostLog, w)
 }
 
 // ignore handles an obsolete event.
@@ -103,7 +122,9 @@ func (o *rules) delete(x *entry, e *Event) (err error) {
 	}
 	row := x.row
 	if e.KeyChange && o.hasArrays {
-		o.warnOfLostArray(e, row, nil)
+		if err := o.checkLostArray(e, row, nil); err != nil {
+			return err
+		}
 	}
 	if e.Unlogged || e.Unverified {
 		known := x.deleted() && e.Position.Same(x.position) // the connector repeats it
@@ -158,11 +179,14 @@ func (o *rules) set(x *entry, e *Event) (err error) {
 		}
 	}
 	if e.Op == debezium.OpUpdate && o.hasArrays {
-		o.warnOfLostArray(e, x.row, row)
+		if err := o.checkLostArray(e, x.row, row); err != nil {
+			return err
+		}
 	}
-	if !o.setInOverlap(x, e, row) {
-		o.put(x, e, keyState{snapshot: e.Op == debezium.OpSnapshot, hidden: e.Hidden}, row)
+	if done, err := o.setInOverlap(x, e, row); done || err != nil {
+		return err
 	}
+	o.put(x, e, keyState{snapshot: e.Op == debezium.OpSnapshot, hidden: e.Hidden}, row)
 	return nil
 }
 

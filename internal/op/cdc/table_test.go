@@ -93,6 +93,7 @@ func TestNewLogIsAppliedWithAWarning(t *testing.T) {
 	for i, row := range []string{"new", "newer"} {
 		e := change(debezium.OpUpdate, int64(1+i), int64(2+i), "a", row)
 		e.Position.Time++
+		e.Accepted = debezium.LostLog
 		x.apply(e)
 		x.expect("map[a:" + row + "]")
 	}
@@ -265,6 +266,7 @@ func randomEvents(r *rand.Rand, base int64) (events []Event) {
 			e.Position = e.Position.Basic()
 		}
 		e.SharedKeys = true
+		e.Accepted = debezium.AllRisks
 		e.Snapshots = debezium.PartialSnapshots // the end of another snapshot waits for the end of its batch
 		e.KeyChange = r.IntN(3) == 0
 		if e.Op.Sets() {
@@ -319,6 +321,28 @@ func TestBatchGivesTheResultOfItsEventsOneByOne(t *testing.T) {
 		}
 		if n := len(whole.states["t.moves"]); n > 1 || len(whole.timers["t.log"])+len(whole.timers["t.positions"]) > 0 {
 			t.Fatalf("seed %d: %d rows of moves and the timers %v remain", seed, n, whole.timers)
+		}
+	}
+}
+
+func TestRisksStopATable(t *testing.T) {
+	read := change(debezium.OpSnapshot, 890, 0, "a", "restored")
+	read.Origin.Partition.Number = 1
+	read.Position.Snapshot = true
+	read.Position.Time += 10 * 60 * 1000
+	var duplicates []Event
+	for n := range int64(maxOverlap + 1) {
+		duplicates = append(duplicates, change(debezium.OpInsert, 10, 11+n, "a", "row"))
+	}
+	for want, events := range map[string][]Event{
+		"rows of a snapshot are ignored": {change(debezium.OpTruncate, 900, 901, "", ""), read},
+		"cannot follow them all":         duplicates,
+	} {
+		x := newStore(t)
+		x.stopped = new([]error)
+		x.apply(events...)
+		if got := fmt.Sprint(*x.stopped); !strings.Contains(got, want) || !strings.Contains(got, "accept_risks") {
+			t.Errorf("the errors are %s, want %q", got, want)
 		}
 	}
 }

@@ -126,7 +126,7 @@ func (s *Sender) taskOf(tc *plan.TaskContext) uint64 {
 func (e *Event) appendDelta(b []byte, of *batch.Batch, body []byte, images bool) []byte {
 	implied := e.turn.task < uint64(len(of.Ranges)) && of.Ranges[e.turn.task].Partition == e.Origin.Partition
 	hasOptions := e.Time != 0 || e.Hidden || e.Unverified || e.Incremental || e.OneServer || e.Shards || e.SharedKeys ||
-		e.EndsSnapshot || e.Unmarked || e.Snapshots != debezium.UnknownSnapshots
+		e.EndsSnapshot || e.Unmarked || e.Snapshots != debezium.UnknownSnapshots || e.Accepted != 0
 	flags := flag(wireKeyChange, e.KeyChange) | flag(wireDetailed, e.detailed) | flag(wireUnlogged, e.Unlogged) |
 		flag(wireFlattened, e.Flattened) | flag(wirePartition, !implied) | flag(wireOptions, hasOptions) |
 		flag(wireUnchanged, images && len(e.Unchanged) > 0) | flag(wireBefore, images && e.Before != nil)
@@ -149,7 +149,7 @@ func (e *Event) appendDelta(b []byte, of *batch.Batch, body []byte, images bool)
 		b = enc.AppendBool(b, e.SharedKeys)
 		b = enc.AppendBool(b, e.EndsSnapshot)
 		b = enc.AppendBool(b, e.Unmarked)
-		b = append(b, byte(e.Snapshots))
+		b = append(b, byte(e.Snapshots), byte(e.Accepted))
 	}
 	if !implied {
 		b = appendPartition(b, e.Origin.Partition)
@@ -190,6 +190,7 @@ func (e *Event) readDelta(r *enc.Reader, of *batch.Batch, key []byte) {
 	e.EndsSnapshot = false
 	e.Unmarked = false
 	e.Snapshots = debezium.UnknownSnapshots
+	e.Accepted = 0
 	if flags&wireOptions != 0 {
 		e.Time = r.Varint()
 		e.Hidden = r.Bool()
@@ -201,6 +202,7 @@ func (e *Event) readDelta(r *enc.Reader, of *batch.Batch, key []byte) {
 		e.EndsSnapshot = r.Bool()
 		e.Unmarked = r.Bool()
 		e.Snapshots = debezium.Snapshots(r.Byte())
+		e.Accepted = debezium.Risks(r.Byte())
 	}
 	switch {
 	case flags&wirePartition != 0:

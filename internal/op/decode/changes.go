@@ -40,7 +40,7 @@ func newChanges(f *catalog.Format, fields []catalog.Target, mem *vec.Arena, task
 		if format != nil && format.Zone != nil {
 			column.Local = debezium.InZone(format.Zone)
 		}
-		r := newSQLReader(t, mem, task)
+		r := newSQLReader(t, mem)
 		if r != nil {
 			r.changes = true
 			if r.typ == sqlfunc.Date { // the same day in any zone

@@ -42,7 +42,7 @@ type csvDecoder struct {
 func newCSVDecoder(f *catalog.Format, fields []catalog.Target, mem *vec.Arena, task *Task) *csvDecoder {
 	d := &csvDecoder{format: f, fields: fields, task: task, nulls: newCSVNulls(f)}
 	for _, field := range fields {
-		d.sql = append(d.sql, newSQLReader(field, mem, task))
+		d.sql = append(d.sql, newSQLReader(field, mem))
 	}
 	return d
 }

@@ -66,7 +66,7 @@ func New(f *catalog.Format, fields []catalog.Target, mem *vec.Arena, task *Task)
 	case catalog.BySchema:
 		fields = slices.Clone(fields)
 		for i, field := range fields {
-			if r := newSQLReader(field, mem, task); r != nil {
+			if r := newSQLReader(field, mem); r != nil {
 				fields[i].Set = r.setValue
 			}
 		}

@@ -50,7 +50,7 @@ func defaultOf(f catalog.Target) (value.Value, error) {
 	}
 	f.Column = new(vec.Column) // without the unit or the layout of the records
 	f.Column.Reset(f.Type, 1)
-	if err := newSQLReader(f, new(vec.Arena), nil).setText(f.Column, 0, []byte(f.SQL.Default.Text)); err != nil {
+	if err := newSQLReader(f, new(vec.Arena)).setText(f.Column, 0, []byte(f.SQL.Default.Text)); err != nil {
 		return value.Value{}, fmt.Errorf("the DEFAULT of %s: %w", f.Name, err)
 	}
 	return f.Column.Value(0), nil

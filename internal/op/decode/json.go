@@ -71,7 +71,7 @@ type flatMember struct {
 func newJSONDecoder(fields []catalog.Target, mem *vec.Arena, task *Task) *jsonDecoder {
 	d := &jsonDecoder{mem: jsonMemory{Arena: mem}}
 	for _, f := range fields {
-		column := jsonColumn{f.Column, newSQLReader(f, mem, task)}
+		column := jsonColumn{f.Column, newSQLReader(f, mem)}
 		d.object.want(strings.Split(f.Name, "."), column)
 		if f.Name == "value" {
 			d.value = column

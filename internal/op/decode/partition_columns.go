@@ -38,7 +38,7 @@ func NewPartitionColumns(d catalog.Decoder, fields []catalog.Target, mem *vec.Ar
 	p := PartitionColumns{decoder: decoder}
 	for _, f := range fields {
 		if from := inPath.Find(f.Name); from != nil {
-			p.fields = append(p.fields, partitionColumn{f, from, newSQLReader(f, mem, nil)})
+			p.fields = append(p.fields, partitionColumn{f, from, newSQLReader(f, mem)})
 		}
 	}
 	return p

@@ -77,7 +77,7 @@ func isPlain(t sqlfunc.Type) bool {
 func generalParser(field catalog.Target, mem *vec.Arena, inSQL bool) textParser {
 	t := field.Type
 	plain := isPlain(field.SQL.Type)
-	reader, conformer := newSQLReader(field, mem, nil), NewConformer([]catalog.Target{field})
+	reader, conformer := newSQLReader(field, mem), NewConformer([]catalog.Target{field})
 	return func(text []byte) (value.Value, error) {
 		c := field.Column
 		c.Reset(t, 1)

@@ -62,7 +62,7 @@ func NewPrimaryKey(f *catalog.Format, columns []catalog.Target, mem *vec.Arena) 
 	}
 	k.members = newKey(&keys, k.found, mem)
 	if len(columns) == 1 && f.Key == nil {
-		k.text = newSQLReader(k.found[0], mem, nil)
+		k.text = newSQLReader(k.found[0], mem)
 	}
 	return k
 }

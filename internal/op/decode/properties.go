@@ -26,7 +26,7 @@ func NewProperty(f *catalog.Format, target catalog.Target, mem *vec.Arena) Prope
 	case target.Name == catalog.RecordKey && f.Key != nil && f.Key.Encoding == catalog.Serialized:
 		p.serialized = newSerializedDecoder(f.Key.Serializer, target, mem)
 	default:
-		p.spelled = newSQLReader(target, mem, nil)
+		p.spelled = newSQLReader(target, mem)
 	}
 	return p
 }

@@ -28,7 +28,7 @@ func (r *Rereader) Read(c *catalog.SQLColumn, stored value.Value) (_ value.Value
 	r.column.Reset(c.Type.Decoded(), 1)
 	reader := r.readers[c.Name]
 	if reader == nil {
-		reader = newSQLReader(catalog.Target{SQL: c, Column: &r.column}, &r.mem, nil)
+		reader = newSQLReader(catalog.Target{SQL: c, Column: &r.column}, &r.mem)
 		r.readers[c.Name] = reader
 	}
 	switch {

@@ -15,7 +15,7 @@ type serializedDecoder struct {
 }
 
 func newSerializedDecoder(s serde.Serializer, field catalog.Target, mem *vec.Arena) *serializedDecoder {
-	return &serializedDecoder{serializer: s, column: field.Column, sql: newSQLReader(field, mem, nil)}
+	return &serializedDecoder{serializer: s, column: field.Column, sql: newSQLReader(field, mem)}
 }
 
 func (*serializedDecoder) Header([]string) error { return nil }

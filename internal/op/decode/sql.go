@@ -14,7 +14,6 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/format/jsonvalue"
 	"github.com/tridentd/tridentd/internal/format/pgtext"
-	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // sqlReader reads the values of one column by its SQL type. It is where all input enters SQL.
@@ -27,7 +26,6 @@ type sqlReader struct {
 	typ    sqlfunc.Type // without modifiers; for an array, that of its elements
 	array  bool
 	times  *timefmt.Format // from the options; may be nil
-	task   *Task           // nil if warnings have no receiver
 	memory jsonMemory
 
 	declared sqlfunc.Type // the column's declared type, for messages
@@ -37,17 +35,16 @@ type sqlReader struct {
 
 	element  vec.Column // has one row
 	elements []value.Value
-	warning  *plan.Warning // warns of integers whose unit is a guess; nil until the first such integer
 }
 
 // newSQLReader returns the reader of a field, or nil for a field that has no SQL type. It completes the TimeFormat of the
 // column.
-func newSQLReader(f catalog.Target, mem *vec.Arena, task *Task) *sqlReader {
+func newSQLReader(f catalog.Target, mem *vec.Arena) *sqlReader {
 	if f.SQL == nil {
 		return nil
 	}
 	r := &sqlReader{
-		name: f.SQL.Name, typ: f.SQL.Type.Elem().Plain(), array: f.SQL.Type.Array, times: f.Column.TimeFormat, task: task,
+		name: f.SQL.Name, typ: f.SQL.Type.Elem().Plain(), array: f.SQL.Type.Array, times: f.Column.TimeFormat,
 		memory: jsonMemory{Arena: mem, json: jsonvalue.Decoder{Exact: true}}, takesEmpty: hasEmptyValue(f.SQL.Type),
 		declared: f.SQL.Type,
 	}
@@ -132,9 +129,12 @@ func (r *sqlReader) setDuration(c *vec.Column, i int, n int64) error {
 	if unit == 0 && !r.changes {
 		return batch.WithRemedy(fmt.Errorf("the %s %d has no unit", r.typ, n), r.unitRemedy())
 	}
+	if unit == 0 && r.typ == sqlfunc.Time && 0 < n && n <= timefmt.Day.Milliseconds() {
+		return batch.WithRemedy(fmt.Errorf("the time %d may be milliseconds or microseconds", n),
+			"add the option "+r.option("timestamp_ms")+" if the database has a time(1) to time(3), or else 'timestamp_us'")
+	}
 	if unit == 0 {
 		unit = time.Microsecond
-		r.warnOfUnit()
 	}
 	length, err := pgtext.IntervalOf(n, unit)
 	if err != nil {
@@ -151,21 +151,6 @@ func (r *sqlReader) checkInteger(n int64) error {
 		return nil
 	}
 	return r.inSQL(timefmt.NeedsUnit(n))
-}
-
-// warnOfUnit warns that the unit of the integers of a time or an interval is a guess.
-func (r *sqlReader) warnOfUnit() {
-	if r.task == nil {
-		return
-	}
-	if r.warning == nil {
-		r.warning = &plan.Warning{
-			Subject: fmt.Sprintf("table %s, column %s", r.task.Context.Partition.Source, r.name),
-			Text:    "integers without a unit are read as microseconds, but Debezium sends a time(1) to time(3) in milliseconds",
-			Remedy:  "add the option " + r.option("timestamp_us") + " to confirm that, or 'timestamp_ms' for such a time",
-		}
-	}
-	r.task.Context.Warn(*r.warning)
 }
 
 // option spells the option of CREATE TABLE that sets the column's unit.

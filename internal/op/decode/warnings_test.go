@@ -68,7 +68,7 @@ func TestWarningsOfGuesses(t *testing.T) {
 		{declared(withUnit(json), sqlfunc.Date), []string{`{"c":19000}`}, "[]"},
 		{declared(json, sqlfunc.Date), []string{`{"c":"1970-01-01"}`}, "[]"},
 		{declared(changes, sqlfunc.Date), event, "[]"},
-		{declared(changes, sqlfunc.Interval), event, `"types.c" = 'timestamp_us'`},
+		{declared(changes, sqlfunc.Interval), event, "[]"},
 		{declared(withUnit(changes), sqlfunc.Interval), event, "[]"},
 	} {
 		if got := warningsOf(t, c.format, c.records...); !strings.Contains(got, c.want) {

@@ -89,7 +89,7 @@ func newCapture(at site, d *stages.Step) *captureStep {
 		s := &captureStep{site: at, timed: l.History > 0 || l.State.TTL.ByEventTime(), remove: at.f.compile(d.Input.Remove)}
 		s.sender = cdc.ColumnSender{
 			Sender: cdc.Sender{Slot: stored.CaptureOptions(l).EventSlot(to.Slot)}, Table: to.Name, Values: at.f.columns(d.Input.Fields),
-			KeyTexts: l.KeyTexts, Reject: s.reject,
+			KeyTexts: l.KeyTexts, Reject: s.reject, Stop: at.t.fail,
 			AppendKey: func(dst []byte, k int, c *vec.Column, i int) []byte {
 				return appendKeyAs(dst, c, i, to.Key[k].Type.Type)
 			},

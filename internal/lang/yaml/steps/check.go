@@ -41,7 +41,7 @@ func (c *typeChecker) Bind(b *pipeline.Binder) {
 	}
 	for _, d := range m.Sources {
 		source := c.NewSource(d)
-		c.warnOfEvents(d)
+		c.refuseEventsAsRows(d)
 		c.addSource(source)
 		if !m.consumed(d.Name) && !m.HasCommits(d.Name) && !c.Failed() {
 			c.Add(d.At, "", "no stream begins at source %s", d.Name)

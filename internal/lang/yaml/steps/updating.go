@@ -4,12 +4,15 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/stages"
+	"github.com/tridentd/tridentd/internal/format/debezium"
 	"github.com/tridentd/tridentd/internal/lang/decl"
 	"github.com/tridentd/tridentd/internal/lang/pipeline"
 	"github.com/tridentd/tridentd/internal/lang/setting"
+	"github.com/tridentd/tridentd/internal/op/cdc"
 )
 
 // This file holds what the steps share about updating streams (docs/guide/updating-streams.md).
@@ -62,15 +65,21 @@ func (p *path) hasOneRowFor(columns []rel.ColumnID) bool {
 	return rows.Updating() && rows.Unique && !slices.ContainsFunc(rows.Key, func(c rel.ColumnID) bool { return !slices.Contains(columns, c) })
 }
 
-// warnOfEvents warns of the streams that take change events for rows, unless something looks at their operation.
-func (c *typeChecker) warnOfEvents(d *decl.Source) {
-	if d.Decode.Changes == nil || slices.Contains(d.Named, catalog.OpField) {
+// refuseEventsAsRows reports the streams that take change events for rows, unless something looks at their operation.
+func (c *typeChecker) refuseEventsAsRows(d *decl.Source) {
+	changes := d.Decode.Changes
+	if changes == nil || changes.Accepted.Has(debezium.EventsAsRows) || slices.Contains(d.Named, catalog.OpField) {
 		return
 	}
+	remedy := phrase.Of("read a latest table of the source, or use the field %s; if that is intended, %s",
+		catalog.OpField, cdc.AcceptRisk(debezium.EventsAsRows))
 	for _, s := range c.m.streams {
-		if !s.table && slices.ContainsFunc(s.inputs(), setting.HasText(d.Name)) {
-			c.Warn("stream %s takes each change event of %s as a new row, deletes included; "+
-				"read a latest table of the source, or use the field %s", s.name, d.Name, catalog.OpField)
+		if s.table {
+			continue
+		}
+		inputs := s.inputs()
+		if i := slices.IndexFunc(inputs, setting.HasText(d.Name)); i >= 0 {
+			c.Advise(inputs[i].At, remedy, "stream %s takes each change event of %s as a new row, deletes included", s.name, d.Name)
 		}
 	}
 }
