@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/connect/blob/s3test"
@@ -31,6 +32,7 @@ import (
 	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/filesink"
+	"github.com/tridentd/tridentd/sink/kafkasink"
 )
 
 // slowDestination is a destination that takes the rows of the stream "in" at the speed of slowLoad.
@@ -132,9 +134,24 @@ func toTopic(t *testing.T) slowDestination {
 	rows := new(bottleneck)
 	b := e2e.FakeBrokers(t, kfake.ListenFn(func(string, string) (net.Listener, error) { return rows.listen(t), nil }))
 	b.Topic("out", 1)
+	allowLongTransactions(t, b)
 	yaml := fmt.Sprintf("connections: {kafka: {brokers: [%q]}}\nsinks: {out: {from: in, kafka: {topic: out}}}", b.Addrs[0])
 	keys := func() []string { return keyPattern.FindAllString(strings.Join(b.CommittedValues("out"), " "), -1) }
 	return slowDestination{yaml, rows.passed.Load, keys}
+}
+
+// allowLongTransactions is the first to use the sink's transactional ID. Unlike Kafka, kfake keeps the first timeout of an
+// ID, and would abort each retry as early as the first attempt. The sink still ends an attempt at its own timeout.
+func allowLongTransactions(t *testing.T, b *e2e.Brokers) {
+	id := kgo.TransactionalID(kafkasink.TransactionalID("slow", "out"))
+	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addrs...), id, kgo.TransactionTimeout(15*time.Minute))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	if _, _, err := client.ProducerID(t.Context()); err != nil {
+		t.Fatal(err)
+	}
 }
 
 func toBucket(t *testing.T, s3 *s3test.Server) slowDestination {
