@@ -91,7 +91,7 @@ func TestTableWithoutKey(t *testing.T) {
 		"a snapshot that starts again":  {[]string{read("a", 150), read("a", 250), read("a", 250), read("b", 250)}, "map[a:2 b:1]"},
 		"a snapshot after changes":      {append(copied[:2:2], read("a", 350), insert("a", 401)), "map[a:2]"},
 		"a row that a snapshot lacks":   {append(copied[:3:3], read("a", 350)), "map[a:1]"},
-		"a delete of an unknown row":    {[]string{remove("a", 101), insert("a", 201)}, "map[a:1]"},
+		"a delete of an unknown row":    {[]string{remove("a", 101), insert("a", 201)}, "no row like the old row"},
 		"an update without its old row": {[]string{insert("a", 101), change("u", "", "b", 201)}, "REPLICA IDENTITY FULL"},
 		"a delete with only a key":      {[]string{insert("a", 101), remove("null", 201)}, "REPLICA IDENTITY FULL"},
 		"an unchanged large value": {
