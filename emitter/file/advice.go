@@ -9,14 +9,15 @@ import (
 
 // These are the settings that the remedies of this package mention.
 var (
-	columnsSetting   = phrase.Option("columns").InGo("file.Source.WithColumns")
-	separatorSetting = phrase.Option("separator").Where("under file").InGo("file.Format.Separator")
-	rotateOn         = phrase.Option("rotate", "true").InGo("file.Source.Rotate(true)")
-	rotateOff        = phrase.Option("rotate", "false").InGo("file.Source.Rotate(false)")
-	arrivalSetting   = phrase.Option("order", "arrival").Where("under file").InGo("file.Source.OrderByArrival")
-	ignoreLogSetting = phrase.Option("ignore_table_log", "true").Where("under file").InGo("file.Source.IgnoreTableLog")
-	utf16Setting     = phrase.Option("encoding", "utf-16le").Where("under file").InGo(`file.Format.Encoding = "utf-16le"`)
-	otherLayout      = phrase.Option("layout", "lines", "values").InGo(`file.Format.Layout "lines" or "values"`)
+	columnsSetting    = phrase.Option("columns").InGo("file.Source.WithColumns")
+	separatorSetting  = phrase.Option("separator").Where("under file").InGo("file.Format.Separator")
+	rotateOn          = phrase.Option("rotate", "true").InGo("file.Source.Rotate(true)")
+	rotateOff         = phrase.Option("rotate", "false").InGo("file.Source.Rotate(false)")
+	arrivalSetting    = phrase.Option("order", "arrival").Where("under file").InGo("file.Source.OrderByArrival")
+	ignoreLogSetting  = phrase.Option("ignore_table_log", "true").Where("under file").InGo("file.Source.IgnoreTableLog")
+	ignoreLostSetting = phrase.Option("ignore_lost_lines", "true").Where("under file").InGo("file.Source.IgnoreLostLines")
+	utf16Setting      = phrase.Option("encoding", "utf-16le").Where("under file").InGo(`file.Format.Encoding = "utf-16le"`)
+	otherLayout       = phrase.Option("layout", "lines", "values").InGo(`file.Format.Layout "lines" or "values"`)
 )
 
 func headerLineSetting(line int) phrase.Setting {

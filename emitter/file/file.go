@@ -53,7 +53,8 @@ type Source struct {
 	onArrival bool
 	rotation  rotation
 
-	ignoresLog bool
+	ignoresLog       bool
+	ignoresLostLines bool
 	tuning
 }
 
@@ -142,6 +143,13 @@ func (s Source) Rotate(follow bool) Source {
 	if follow {
 		s.rotation = followRotation
 	}
+	return s
+}
+
+// IgnoreLostLines returns a source that continues with a warning if a file disappears while its last line has no end, or
+// if the old file of a rotated log cannot be found. By default that stops the pipeline.
+func (s Source) IgnoreLostLines() Source {
+	s.ignoresLostLines = true
 	return s
 }
 

@@ -1,6 +1,8 @@
 package file
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -112,13 +114,28 @@ func (e *Emitter) namesToRead(same []found) []found {
 	if len(read) == 0 {
 		return []found{slices.MinFunc(same, func(a, b found) int { return volatility(a) - volatility(b) })}
 	}
-	if len(read) > 1 && !e.rotates() && !e.warned.link { // rotated logs are identified by their content
-		e.warned.link = true
-		e.warn("linked file", read[0].name+" and "+read[1].name+" are the same file, and its records count twice, "+
-			"because the store has a position under each name",
-			phrase.Of("remove the link or leave it out of the paths; to correct the results, %s", cmdline.StartOver))
+	if len(read) > 1 && !e.rotates() { // rotated logs are identified by their content
+		e.reportReadTwice(read[0], read[1])
 	}
 	return read
+}
+
+// reportReadTwice stops the run if the store has a position under two names of a file. Hard links get a warning, because
+// they may have been two files when they were read. The caller holds e.mu.
+func (e *Emitter) reportReadTwice(a, b found) {
+	pathOfA, _ := realPath(a.path)
+	pathOfB, _ := realPath(b.path)
+	text := a.name + " and " + b.name + " are the same file, and its records count twice, " +
+		"because the store has a position under each name"
+	advice := phrase.Of("remove the link or leave it out of the paths; to correct the results, %s", cmdline.StartOver)
+	switch {
+	case pathOfA != "" && pathOfA == pathOfB:
+		e.refused = cmp.Or(e.refused, misconfigured(errors.New(text), advice))
+		e.signal()
+	case !e.warned.link:
+		e.warned.link = true
+		e.warn("linked file", text, advice)
+	}
 }
 
 // volatility ranks the names of one file by how likely they are to be removed or redirected.

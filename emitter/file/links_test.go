@@ -29,7 +29,6 @@ func TestALinkedFileIsReadOnce(t *testing.T) {
 		{"*/*", "", "logs/monday other/tuesday"},
 		{"logs/c*", "", "logs/current"},
 		{"logs/*", "logs/current logs/y", "logs/current logs/y"},
-		{"logs/*", "logs/current logs/monday", "logs/current logs/monday logs/x"},
 	} {
 		saved := map[batch.Partition]batch.Position{}
 		for name := range strings.FieldsSeq(c.stored) {
@@ -51,10 +50,31 @@ func TestALinkedFileIsReadOnce(t *testing.T) {
 			got = append(got, p.Topic)
 		}
 		r.close()
-		if strings.Join(got, " ") != c.want || strings.Contains(log.String(), "count twice") != (len(got) == 3) {
+		if strings.Join(got, " ") != c.want || strings.Contains(log.String(), "count twice") {
 			t.Errorf("%s with positions in %q: %q, want %q; the log has %q", c.glob, c.stored, got, c.want, log.String())
 		}
 	}
+}
+
+func TestAFileThatHasBeenReadThroughALinkTooStopsTheRun(t *testing.T) {
+	d := logDir{t, tree(t, "monday")}
+	d.must(os.Symlink("monday", d.path("current")))
+	saved := map[batch.Partition]batch.Position{}
+	for _, name := range []string{"current", "monday"} {
+		r := mustBegin(t, open(t, d.dir, emitter.Lines, name), nil)
+		r.take(part(name), 1)
+		r.close()
+		saved[part(name)] = r.at[part(name)]
+	}
+	r := mustBegin(t, open(t, d.dir, emitter.Lines, "*"), saved)
+	wantError(t, r.em.Err(), batch.CodeConfiguration, "count twice", "remove the link")
+	r.close()
+
+	d.must(os.Remove(d.path("current")))
+	r = mustBegin(t, open(t, d.dir, emitter.Lines, "*"), saved)
+	defer r.close()
+	appendFile(t, d.path("monday"), "more\n")
+	r.expect("more")
 }
 
 func TestALinkThatMovesDuringAListingIsSkipped(t *testing.T) {

@@ -46,7 +46,14 @@ func (e *Emitter) pin(f *partition, file *logFile) {
 func (e *Emitter) unpin(s *search) {
 	for _, g := range s.all {
 		file := s.home[g]
-		if open := e.pinned[g.f]; open != nil && (g.gone || file != nil && file.rotated()) {
+		open := e.pinned[g.f]
+		if open == nil {
+			continue
+		}
+		if g.gone && file == nil { // two searches have missed it
+			e.refuseUnreadRest(s, g.f, open)
+		}
+		if g.gone || file != nil && file.rotated() {
 			_ = open.Close() // nothing was written
 			delete(e.pinned, g.f)
 		}

@@ -158,7 +158,9 @@ func TestLostLinesAreReportedAndTheRemedyReadsThem(t *testing.T) {
 		if isStopped {
 			r.close()
 			rotate()
-			r = mustBegin(t, l.open(), r.at)
+			em := l.open()
+			em.source.ignoresLostLines = true
+			r = mustBegin(t, em, r.at)
 		} else {
 			between(r, rotate)
 		}
@@ -181,7 +183,9 @@ func TestRotatedFilesOfAnotherLogAreNotTaken(t *testing.T) {
 	put(t, l.path("../other/app.log.1"), "started\nforeign\n")
 	put(t, l.path("../other/app.log"), "foreign too\n")
 	put(t, l.path("app.log"), "new\n")
-	r = mustBegin(t, l.open(), r.at)
+	em := l.open()
+	em.source.ignoresLostLines = true
+	r = mustBegin(t, em, r.at)
 	defer r.close()
 	if _, got := r.drain(); !slices.Equal(values(got), []string{"new"}) {
 		t.Errorf("records %q", values(got))

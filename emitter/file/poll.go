@@ -224,6 +224,9 @@ func (e *Emitter) vanished(f *partition) {
 		e.log.Warn("a file is gone; it was read to its end at the last poll, and anything written to it since is lost", "path", f.path, "records", f.next)
 		return
 	}
+	if e.refuseIncomplete(f) {
+		return
+	}
 	e.log.Warn("a file is gone; its last record was incomplete and has not been read", "path", f.path, "records", f.next)
 	f.waits, f.stalled = forNothing, nil
 	e.signal()

@@ -112,7 +112,7 @@ func (e *Emitter) follow(ctx context.Context, files []found, when occasion) (don
 	if ctx.Err() != nil || !s.isStillValid(e) {
 		return false, context.Cause(ctx)
 	}
-	if err != nil {
+	if err = cmp.Or(err, e.refuseMissing(s)); err != nil {
 		return false, err
 	}
 	e.findDoubts(s)
@@ -412,9 +412,9 @@ func (e *Emitter) orphaned(f *partition) {
 		e.vanished(f)
 		e.signal()
 	case f.lost:
-		f.gone, f.failed = true, f.located("read", f.id, f.next, batch.NewError(batch.Permanent, batch.CodeFileMissing, "read",
-			fmt.Errorf("the log was rotated away after %d records, before it was read to its end", f.next),
-			"put the rotated file next to the log or add it to paths; to continue without its rest, start again"))
+		cause := fmt.Errorf("the log was rotated away after %d records, before it was read to its end", f.next)
+		f.gone = true
+		f.failed = e.lostLines(f, cause, findRotatedFile)
 		e.surface(f)
 	}
 }

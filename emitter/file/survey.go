@@ -14,7 +14,7 @@ var _ emitter.Surveyed = Source{}
 // Survey reads the existing files to count their records. As with Ends, a last line without a line end counts. Files
 // that no longer exist are not listed. The records have no timestamps.
 func (s Source) Survey(ctx context.Context, id string, framing emitter.Framing, env emitter.Env, q emitter.SurveyQuery) ([]emitter.Survey, error) {
-	em, err := s.Open(id, framing, env)
+	em, err := s.IgnoreLostLines().Open(id, framing, env)
 	if err != nil {
 		return nil, err
 	}

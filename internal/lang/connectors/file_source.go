@@ -66,6 +66,10 @@ func fileSequenceSettings() []connector.Setting {
 			Name: "rotate", Kind: connector.Bool, Default: "rotation stops the run",
 			Doc: "Follows log rotation by content. With `false`, every new file name is new content, also in an overwritten directory.",
 		},
+		{
+			Name: "ignore_lost_lines", Kind: connector.Bool, Default: "false",
+			Doc: "Continues if a file or a rotated log [disappears before it is read to its end](files.md#lost-lines).",
+		},
 	}
 }
 
@@ -86,6 +90,9 @@ func NewFileSource(v connector.Value) (file.Source, error) {
 	}
 	if v.Get("ignore_table_log").Bool {
 		src = src.IgnoreTableLog()
+	}
+	if v.Get("ignore_lost_lines").Bool {
+		src = src.IgnoreLostLines()
 	}
 	if rotate := v.Get("rotate"); rotate.Set {
 		src = src.Rotate(rotate.Bool)

@@ -17,7 +17,6 @@ import (
 	"github.com/tridentd/tridentd/internal/format/csvscan"
 	"github.com/tridentd/tridentd/internal/format/delimited"
 	"github.com/tridentd/tridentd/internal/format/hive"
-	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // csvDecoder decodes the needed columns of CSV records.
@@ -33,7 +32,7 @@ type csvDecoder struct {
 	lacking []string // the names of those fields
 	columns int
 	dropped error // the header line has columns that a sink would lose
-	unnamed []unnamedColumn
+	unnamed []int // see unnamedColumns
 
 	texts          [][]byte
 	scratch, clean []byte
@@ -45,12 +44,6 @@ func newCSVDecoder(f *catalog.Format, fields []catalog.Target, mem *vec.Arena, t
 		d.sql = append(d.sql, newSQLReader(field, mem))
 	}
 	return d
-}
-
-// unnamedColumn is a column without a name that a sink of all fields does not write.
-type unnamedColumn struct {
-	at      int
-	warning plan.Warning // for a record that has a value in it
 }
 
 func optionalColumns(names ...string) phrase.Setting {
@@ -102,19 +95,22 @@ func (d *csvDecoder) Lacks(field string) bool { return slices.Contains(d.lacking
 func (d *csvDecoder) Omits(field string) bool { return d.Lacks(field) }
 
 // unnamedColumns returns the columns that a sink of all fields leaves out because the pipeline does not name them.
-func (d *csvDecoder) unnamedColumns(columns []string) (unnamed []unnamedColumn) {
+func (d *csvDecoder) unnamedColumns(columns []string) (unnamed []int) {
 	for i, written := range columns {
 		if name := csvscan.Name(written, i); name != written && d.format.WholeTo != "" && !slices.Contains(d.at, i) &&
 			!slices.Contains(d.format.Header, name) {
-			unnamed = append(unnamed, unnamedColumn{i, plan.Warning{
-				Subject: fmt.Sprintf("source %s, column %d", d.task.Context.Partition.Source, i+1),
-				Text:    "it has values but no name in the header line, so sink " + d.format.WholeTo + " does not write it",
-				Remedy: d.task.Context.Speller.Sprintf("declare it as %s to write it, or list the sink's fields",
-					phrase.Option("types."+name, "string")),
-			}})
+			unnamed = append(unnamed, i)
 		}
 	}
 	return unnamed
+}
+
+// unnamedError returns the error for a value in one of the unnamedColumns.
+func (d *csvDecoder) unnamedError(at int) error {
+	return headerError(
+		fmt.Errorf("sink %s has no list of fields, and would lose column %d, which has values but no name in the header line",
+			d.format.WholeTo, at+1),
+		phrase.Of("declare it as %s to write it, or list the sink's fields", phrase.Option("types."+csvscan.Name("", at), "string")))
 }
 
 // droppedBySink returns an error if a sink that writes all fields does not know some of the columns.
@@ -150,9 +146,9 @@ func (d *csvDecoder) Decode(r *batch.Record, i int) error {
 	if err != nil {
 		return err
 	}
-	for _, u := range d.unnamed {
-		if len(bytes.TrimSpace(d.texts[u.at])) > 0 {
-			d.task.Context.Warn(u.warning)
+	for _, at := range d.unnamed {
+		if len(bytes.TrimSpace(d.texts[at])) > 0 {
+			return d.unnamedError(at)
 		}
 	}
 	d.nulls.begin(row, dialect)
