@@ -6,6 +6,7 @@ import (
 
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
@@ -26,9 +27,36 @@ func (r *reader) alterTable(s *ast.AlterTableStmt) (applied bool) {
 			line, _ := r.Position(at)
 			r.warnf("the primary key in line %d is skipped, because no table %s is declared before it",
 				line, sqlquery.Written(s.Relation))
+			r.skippedKeys = append(r.skippedKeys, s.Relation)
 		}
 	}
 	return applied
+}
+
+// refuseSkippedKeys reports each skipped primary key that may be meant for a table which has none. That table would keep
+// every version of a row. Any other key belongs to a table that has been removed from a dump.
+func (r *reader) refuseSkippedKeys() {
+	if r.incomplete {
+		return
+	}
+	for _, v := range r.skippedKeys {
+		if meant, ok := names.Nearest(v.Relname, r.keylessTables()); ok {
+			r.errorf(int(v.Location), "if the key is that of "+meant+", write the name as in its CREATE TABLE, and put this "+
+				"statement after that; otherwise remove this statement", "there is no table %s before this primary key", sqlquery.Written(v))
+		}
+	}
+}
+
+// keylessTables returns the names, without their schemas, of the tables that have no primary key.
+func (r *reader) keylessTables() (all []string) {
+	for _, s := range r.Statements {
+		create := s.Stmt.GetCreateStmt()
+		t := r.created[create]
+		if t != nil && t.Key == nil && !t.partition && slices.Contains(r.catalog, t.Relation) {
+			all = append(all, create.Relation.Relname)
+		}
+	}
+	return all
 }
 
 // dropsFirst returns the commands of an ALTER TABLE with those that drop a column or a constraint first, as PostgreSQL

@@ -137,6 +137,7 @@ func (src Source) read(locale *sqlfunc.Locale, appliesSetConfig bool) *reader {
 		r.at = r.skipBlank(int(s.StmtLocation))
 		r.firstPass(s.Stmt)
 	}
+	r.refuseSkippedKeys()
 	if r.skipsPath {
 		r.meanings = src.read(locale, true).meanings
 	}
@@ -178,6 +179,8 @@ type reader struct {
 	at         int  // the offset of the current statement of the first pass
 	incomplete bool // a statement did not parse
 	isDump     bool // the file is a dump or a migration: see isForDatabase
+
+	skippedKeys []*ast.RangeVar // the undeclared tables that ALTER TABLE gives a primary key
 
 	routines  sqlexpr.Routines
 	overrides sqlexpr.Overrides
