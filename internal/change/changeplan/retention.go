@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/change/plandiff"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -30,8 +31,8 @@ func (a *assessor) hasFilledReader(name string) bool {
 	})
 }
 
-// assessReopening finds the kept states that get a new source after some of their windows have expired. That source holds
-// the watermark back, so such a window can begin again without its earlier rows. Its results then replace the right ones.
+// assessReopening finds the kept states with windows that get a new source. That source holds the watermark back, so a
+// closed window can open again. One that has expired then lacks its earlier rows, and its results replace the right ones.
 func (a *assessor) assessReopening() {
 	for _, is := range a.Is.States {
 		name := is.Schema.Name
@@ -40,7 +41,11 @@ func (a *assessor) assessReopening() {
 			continue
 		}
 		source := a.addedSource(was, &is)
-		if source == "" || !a.Facts.MayLackWindows(name) {
+		if source == "" {
+			continue
+		}
+		a.loseReopened(was, source)
+		if !a.Facts.MayLackWindows(name) {
 			continue
 		}
 		text := fmt.Sprintf("may lose the results of expired windows, also in sinks and external tables, "+
@@ -49,6 +54,32 @@ func (a *assessor) assessReopening() {
 			a.loseResults(Loss{Subject: s, What: Windows, Text: text}, name)
 		}
 	}
+}
+
+// loseReopened adds a loss for each sink that appends the closed windows of a stored state, which gets a new source.
+func (a *assessor) loseReopened(was *plan.StateDefinition, source string) {
+	if !slices.ContainsFunc(a.streamsOf(was), a.Facts.HasRead) {
+		return
+	}
+	for _, h := range a.Is.Holders {
+		if a.Resolution.OldName(h.State) != was.Schema.Name || !slices.Contains(h.Clocks, source) {
+			continue
+		}
+		text := fmt.Sprintf("may get closed windows twice, because earlier rows of %s would open them again", source)
+		for _, sink := range h.Sinks {
+			if slices.Contains(sinksOf(a.Was), sink) && a.appends(sink) {
+				a.loseResults(Loss{Subject: Subject{plandiff.Sink, sink}, What: Repeated, Text: text}, h.State)
+			}
+		}
+	}
+}
+
+// appends reports whether a sink can neither replace nor take back a row.
+func (a *assessor) appends(sink string) bool {
+	hasItsRows := func(s plan.StateDefinition) bool {
+		return a.Is.Roles[s.Schema.Name] == plan.Identity{Role: plan.RoleSink, Owner: sink}
+	}
+	return !slices.Contains(a.Is.KeyedSinks, sink) && !slices.ContainsFunc(a.Is.States, hasItsRows)
 }
 
 // addedSource names a source that a state reads only after the change, or returns "".

@@ -387,6 +387,30 @@ func TestASourceThatCanReopenExpiredWindowsIsALoss(t *testing.T) {
 	p.expect("the table", p.stored("SELECT total FROM hours"), "6", "9")
 }
 
+func TestASourceThatCanReopenWindowsBeforeASinkThatAppendsIsALoss(t *testing.T) {
+	t.Parallel()
+	withSink := func(sink string) *project {
+		p := newProject(t, "p.yaml", ordersInYAML+"  hours: {from: orders, steps: [{window: {tumbling: 1h}}, {aggregate: {total: sum(amount)}}]}\n"+
+			"  closed: {from: hours, steps: [{keep: [window_start, total]}]}\nsinks:\n  out: {from: closed, "+sink+"}\n")
+		p.send("orders", order("ann", 1, "01", "09:00"), order("ann", 3, "01", "10:30"))
+		p.run()
+		p.edit("from: orders", "from: [orders, more]", "streams:\n", "  more: {file: {paths: ['more-*.jsonl']}, decode: json, "+
+			"types: {amount: int, at: timestamp}, time: {field: at, lateness: 1s}}\nstreams:\n")
+		p.send("more", order("bob", 5, "01", "09:30"), order("bob", 7, "01", "10:40"))
+		return p
+	}
+	p := withSink("file: {dir: out}")
+	p.says(p.exits(exitUsage, "migrate", "--accept"), "sink out may get closed windows twice", "--accept-loss out")
+	p.migrate(0, "--accept", "--accept-loss", "out")
+	p.run()
+	p.expect("the totals", p.delivered("total"), "1", "6")
+
+	p = withSink("sqlite: {path: out.db, table: hours, key: [window_start], columns: [window_start, total], create_table: true}")
+	p.migrate(0, "--accept")
+	p.run()
+	p.expect("the table", p.stored("SELECT total FROM hours"), "6")
+}
+
 func TestARefillKeepsExpiredWindowsWhenASourceIsAdded(t *testing.T) {
 	t.Parallel()
 	p := addingASource(t)
