@@ -1,6 +1,7 @@
 package emitter
 
 import (
+	"context"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -34,11 +35,23 @@ type Env struct {
 	// OrderMatters is set if a result depends on the order of the source's records, as the rows of a table do. If its
 	// partitions follow each other, as daily files do, the emitter should then plan them in that order.
 	OrderMatters bool
+	// Pacer, if not nil, lets a source that polls a server fetch only once for each batch.
+	Pacer Pacer
 	// Upsert is set for a sink that mirrors an updating stream. A batch then has at most one record for each key, and
 	// the order of its records has no meaning.
 	Upsert bool
 	// Divided is set for a sink whose destination the slots of a cluster write to concurrently: see sink.Divisible.
 	Divided bool
+}
+
+// Pacer gives the sources of a pipeline a common rhythm while their input is a steady stream. An emitter that uses it
+// calls one of the methods after each fetch that has brought new records.
+type Pacer interface {
+	// Rest says that the source has no further records. It waits until shortly before the next batch, for about a second
+	// at most. If there is no rhythm, it returns false at once.
+	Rest(ctx context.Context) bool
+	// Behind says that the source has further records, so that batches should not wait for the rhythm.
+	Behind()
 }
 
 // Source describes where a pipeline reads; each run of the pipeline opens an emitter of its own from it.

@@ -91,7 +91,7 @@ type windowedKey interface {
 // a [Reader]. K is the type of the group's key, within [Windowed] or [Spanned] if the state has windows. V is as for
 // [NewReader]. Before the first commit the map is empty.
 func ReadState[K comparable, V any](ctx context.Context, h *Handle, name string) (map[K]V, batch.Txid, error) {
-	answers, snap, err := h.run.Read()
+	answers, snap, err := h.run.ReadRows()
 	if err != nil {
 		return nil, 0, err
 	}

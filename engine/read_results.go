@@ -61,7 +61,7 @@ func ReadMap[K comparable, V any](
 
 // readResults calls read with the results of an operator as of the last commit, and returns their txid.
 func (h *Handle) readResults(name string, rows reflect.Type, read func(*query.Table) error) (batch.Txid, error) {
-	answers, snap, err := h.run.Read()
+	answers, snap, err := h.run.ReadRows()
 	if err != nil {
 		return 0, h.spell(err)
 	}

@@ -148,7 +148,10 @@ func (h *Handle) MemoryLimit() int64 { return h.memoryLimit }
 func (h *Handle) OpensLate() bool { return h.run.OpensLate() }
 
 // Snapshot returns a view of all states as of the last committed batch. The caller closes it.
-func (h *Handle) Snapshot() (*pebblestate.Snapshot, error) { return h.run.Store().Snapshot() }
+func (h *Handle) Snapshot() (*pebblestate.Snapshot, error) {
+	h.run.NoteRead()
+	return h.run.Store().Snapshot()
+}
 
 // Positions reads the last committed txid and all source positions as of it from the store. It also works while the
 // sources cannot be opened.

@@ -82,7 +82,7 @@ func (h *Handle) whenLoaded(ctx context.Context, read func(*query.Answers, *pebb
 		if err := h.run.WaitFor(ctx, next); err != nil {
 			return err
 		}
-		answers, snap, err := h.run.Read()
+		answers, snap, err := h.run.ReadRows()
 		if err != nil {
 			return err
 		}

@@ -8,14 +8,15 @@
 // Run's goroutine determines the order of events. Each Executor call that can block runs in another goroutine, which
 // does nothing else meanwhile.
 //
-// Unless coordinator.Config.Interval is set, the runner reports a steady stream of input to the machine only every few
-// milliseconds, so that one batch takes several changes.
+// The runner reports new input to the machine when its pacer admits it, so that one batch takes several changes of a
+// steady stream.
 //
 // This package is part of tridentd's implementation, not of its supported API (docs/reference/compatibility.md). Run
 // pipelines with package engine.
 package runner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,6 +29,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/coordinator"
+	"github.com/tridentd/tridentd/internal/base/pace"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -75,6 +77,10 @@ type Config struct {
 	Snapshot txstate.Snapshot
 	Executor Executor
 	Logger   hclog.Logger // nil: nothing is logged
+	// Pacer is the one that the executor's sources and readers use. If it is nil, the runner has its own.
+	Pacer *pace.Pacer
+	// Period is pace.Config.Period.
+	Period time.Duration
 	// Now is the clock; nil means time.Now.
 	Now func() time.Time
 	// StopTimeout is how long a stop, or the end after a permanent failure, waits for calls that don't return.
@@ -91,6 +97,7 @@ type Runner struct {
 	exec   Executor
 	timer  Timer // nil if the executor does not implement Timer
 	log    hclog.Logger
+	pacer  *pace.Pacer
 	events chan coordinator.Event
 	idle   chan func() // idle goroutines receive their next job from it
 	drain  chan struct{}
@@ -106,9 +113,8 @@ type Runner struct {
 	flights map[batch.Txid]*flight
 	aborted chan struct{} // closed when the latest Abort is done; nil before the first
 	tick    *time.Timer
-	pacer   pacer
-	pause   *time.Timer // ends the wait of new input
-	paused  bool        // pause is running
+	pause   *time.Timer // ends the wait that the pacer has asked for
+	paused  bool        // new input need not be noticed before that
 	busy    bool        // a planned batch is in flight
 	limit   *time.Timer // enforces Config.StopTimeout; it runs once bounded is set
 	bounded bool
@@ -145,6 +151,7 @@ func New(cfg Config) (*Runner, error) {
 	}
 	r := &Runner{
 		cfg: cfg, exec: cfg.Executor, log: cfg.Logger, machine: m,
+		pacer:   cmp.Or(cfg.Pacer, new(pace.Pacer)),
 		events:  make(chan coordinator.Event, 64),
 		idle:    make(chan func()),
 		drain:   make(chan struct{}, 1),
@@ -184,6 +191,8 @@ func (r *Runner) Run(ctx context.Context) error {
 			f.cancel()
 		}
 	}()
+	paced := r.pacer.Begin(pace.Config{Period: r.cfg.Period, Interval: r.cfg.Coordinator.Interval})
+	defer r.pacer.End()
 	ended := ctx.Done()
 	s := r.cfg.Snapshot
 	start := coordinator.Start{Txid: s.Txid, Time: s.Time, Epoch: s.Epoch}
@@ -204,9 +213,11 @@ func (r *Runner) Run(ctx context.Context) error {
 				r.updateDue()
 			}
 		case <-ready:
-			r.admit()
+			r.pace(true)
 		case <-r.pause.C:
-			r.resume()
+			r.pace(false)
+		case <-paced:
+			r.pace(false)
 		case <-r.tick.C:
 			r.step(coordinator.Tick{})
 		case <-r.drain:
@@ -230,25 +241,23 @@ func (r *Runner) Run(ctx context.Context) error {
 	return r.err
 }
 
-// admit reports new input to the machine, at once or after a pause.
-func (r *Runner) admit() {
-	wait := r.pacer.arrived(r.cfg.Now(), r.busy)
-	if wait == 0 || r.cfg.Coordinator.Interval > 0 {
-		r.step(coordinator.DataReady{})
-		return
-	}
-	r.paused = true
-	r.pause.Reset(wait)
-}
-
-// resume ends a pause, and reports all input that has arrived during it.
-func (r *Runner) resume() {
-	r.paused = false
+// pace reports new input to the machine if the pacer admits it, and arranges its own next call.
+func (r *Runner) pace(arrived bool) {
 	select {
 	case <-r.exec.Ready():
+		arrived = true
 	default:
 	}
-	r.step(coordinator.DataReady{})
+	v := r.pacer.Step(arrived, r.busy)
+	r.paused = !v.Listen
+	if v.Wait > 0 {
+		r.pause.Reset(v.Wait)
+	} else {
+		r.pause.Stop()
+	}
+	if v.Admit {
+		r.step(coordinator.DataReady{})
+	}
 }
 
 // newTimer returns a timer that is not running.
@@ -268,6 +277,13 @@ func batchOf(e txstate.Entry) batch.Batch {
 		b.Ranges = append(b.Ranges, re.Range)
 	}
 	return b
+}
+
+func recordsOf(b *batch.Batch) (records int64) {
+	for _, r := range b.Ranges {
+		records += r.End - r.Start
+	}
+	return records
 }
 
 // mayChangeDue reports whether Timer.Due may have changed with ev. That is so if batches may have committed, or if a
@@ -371,13 +387,13 @@ func (r *Runner) perform(now time.Time, a coordinator.Action) {
 		r.begin(a)
 	case coordinator.Process:
 		f := r.flight(a.ID)
-		r.pacer.started(now, f.b)
+		r.pacer.Started(recordsOf(f.b))
 		r.call("process", f, func() coordinator.Event {
 			began := r.cfg.Now()
 			if err := r.exec.Process(f.ctx, f.b); err != nil {
 				return coordinator.Failed{ID: a.ID, Err: err}
 			}
-			r.pacer.processed(r.cfg.Now().Sub(began))
+			r.pacer.Processed(r.cfg.Now().Sub(began))
 			return coordinator.Processed{ID: a.ID}
 		})
 	case coordinator.Record:

@@ -33,16 +33,8 @@ func hasGrown(wants []want, answers map[partitionKey]*kmsg.FetchResponseTopicPar
 const pausePerPartition = 50 * time.Microsecond
 
 // listingPause returns how long to wait after a fetch that has called findAdded. Under steady input, a fetcher would
-// otherwise list all partitions for every few records. A backlog is read without pauses.
-func (f *fetcher) listingPause(s survey) time.Duration {
-	behind := slices.ContainsFunc(s.wants, func(w want) bool {
-		w.p.mu.Lock()
-		defer w.p.mu.Unlock()
-		return w.p.buf.next < w.p.lso
-	})
-	if behind || !s.all {
-		return 0
-	}
+// otherwise list all partitions for every few records.
+func (f *fetcher) listingPause() time.Duration {
 	f.e.mu.RLock()
 	defer f.e.mu.RUnlock()
 	return min(time.Duration(len(f.e.partitions))*pausePerPartition, maxWait)

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
@@ -69,8 +70,13 @@ func TestListingsAreSpacedOutUnlessThereIsABacklog(t *testing.T) {
 		for number := range c.partitions {
 			f.e.partitions[batch.Partition{Number: number}] = p
 		}
-		if got := f.listingPause(survey{wants: []want{{p: p}}, all: !c.full}); got != c.want {
-			t.Errorf("%s: the pause is %s, want %s", name, got, c.want)
-		}
+		synctest.Test(t, func(t *testing.T) {
+			f.e.ctx = t.Context()
+			began := time.Now()
+			f.pace(survey{wants: []want{{p: p}}, all: !c.full}, true)
+			if got := time.Since(began); got != c.want {
+				t.Errorf("%s: the pause is %s, want %s", name, got, c.want)
+			}
+		})
 	}
 }

@@ -33,7 +33,8 @@ type Emitter struct {
 	now     func() time.Time // for status and backoff; no result depends on it
 	dec     kgo.Decompressor
 
-	eventTime bool // emitter.Env.EventTime; see added.go
+	pacer     emitter.Pacer // may be nil
+	eventTime bool          // emitter.Env.EventTime; see added.go
 	// awaitsAdmission is set while an added partition must join before any range is planned. Writers hold mu.
 	awaitsAdmission atomic.Bool
 
@@ -97,6 +98,7 @@ func New(id string, cfg Config, env emitter.Env) (*Emitter, error) {
 	}
 	e := &Emitter{
 		id: id, cfg: cfg, pattern: pattern, log: log, now: time.Now, dec: kgo.DefaultDecompressor(),
+		pacer:      env.Pacer,
 		eventTime:  env.EventTime,
 		opts:       opts,
 		ready:      make(chan struct{}, 1),

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -288,12 +289,33 @@ func (f *fetcher) fetch(s survey) {
 	if news {
 		f.wait = minWait
 		e.signal()
+		f.pace(s, lists)
 	} else {
 		f.wait = delay.Next(f.wait, minWait, maxWait)
 	}
-	if lists {
-		_ = delay.Sleep(e.ctx, f.listingPause(s)) // the caller checks the context
+}
+
+// pace follows a fetch that has brought news. It waits before the next one, unless there is a backlog. hasListed says
+// that the fetch has called findAdded.
+func (f *fetcher) pace(s survey, hasListed bool) {
+	e := f.e
+	if !s.all || slices.ContainsFunc(s.wants, want.isBehind) {
+		if e.pacer != nil {
+			e.pacer.Behind()
+		}
+		return
 	}
+	hasRested := e.pacer != nil && e.pacer.Rest(e.ctx)
+	if hasListed && !hasRested {
+		_ = delay.Sleep(e.ctx, f.listingPause()) // the caller checks the context
+	}
+}
+
+// isBehind reports whether the broker has more records of the partition than have been fetched.
+func (w want) isBehind() bool {
+	w.p.mu.Lock()
+	defer w.p.mu.Unlock()
+	return w.p.buf.next < w.p.lso
 }
 
 // answersIn indexes the partitions of a response. names has the topics that it identifies by ID.

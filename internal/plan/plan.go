@@ -82,6 +82,8 @@ type Computation struct {
 	Sinks []*Sink
 	// SinkTraits describes them further, by name.
 	SinkTraits map[string]SinkTraits
+	// SinksAwaitWatermarks says that all their output is known to wait for a watermark. Only Plan.Period depends on it.
+	SinksAwaitWatermarks bool
 
 	// StepPolicies override the policies of the sources for the bad records of single steps. See SetStepPolicies.
 	StepPolicies StepPolicies

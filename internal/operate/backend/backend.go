@@ -164,7 +164,7 @@ func (b *Backend) States(context.Context) ([]state.Schema, error) {
 // Query implements server.Backend.
 func (b *Backend) Query(ctx context.Context, name string, keys []string, w server.RowWriter) error {
 	reader := b.beginRead(ctx)
-	v, snap, err := b.read()
+	v, snap, err := b.readRows()
 	if err != nil {
 		return err
 	}
@@ -219,7 +219,7 @@ func (b *Backend) Call(ctx context.Context, c server.QueryCall, w server.RowWrit
 		return fmt.Errorf("query %s: waiting for txid %d: %w", c.Name, c.AtLeast, err)
 	}
 	reader := b.beginRead(ctx)
-	v, snap, err := b.read()
+	v, snap, err := b.readRows()
 	if err != nil {
 		return err
 	}

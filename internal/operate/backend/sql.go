@@ -72,7 +72,7 @@ func (b *Backend) SQL(ctx context.Context, q server.SQLQuery, w server.RowWriter
 // ReadSQL returns a snapshot as of the last commit, and what runs queries over the version of the pipeline that its states
 // belong to. The caller closes the snapshot.
 func (b *Backend) ReadSQL() (query.SQL, *pebblestate.Snapshot, error) {
-	v, snap, err := b.read()
+	v, snap, err := b.readRows()
 	if err != nil {
 		return nil, nil, err
 	}

@@ -80,7 +80,7 @@ type finder func(*version, context.Context, *pebblestate.Snapshot, string) (*que
 
 // withView calls f with a selection in the table that find returns for a snapshot.
 func (b *Backend) withView(ctx context.Context, find finder, sel server.Selection, f func(view) error) error {
-	current, snap, err := b.read()
+	current, snap, err := b.readRows()
 	if err != nil {
 		return err
 	}

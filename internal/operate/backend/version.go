@@ -56,6 +56,12 @@ func (b *Backend) read() (*version, *pebblestate.Snapshot, error) {
 	return b.versionOf(a), snap, nil
 }
 
+// readRows is read for a user who reads results.
+func (b *Backend) readRows() (*version, *pebblestate.Snapshot, error) {
+	b.run.NoteRead()
+	return b.read()
+}
+
 // A replay in the process of a run may use 1/replayShare of the run's memory limit.
 const replayShare = 8
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/pace"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/cluster/remote"
@@ -62,6 +63,8 @@ type Config struct {
 	OnDrained func()
 	// Notices may be nil.
 	Notices compute.Notices
+	// Pacer is that of the runner. It may be nil.
+	Pacer *pace.Pacer
 	// Monitor lists the batches while they are processed. By default the executor has its own.
 	Monitor *monitor.Monitor
 
@@ -176,6 +179,9 @@ func (c *Config) newEmitter(s *plan.Source) (emitter.Emitter, error) {
 	env := plan.Env{
 		Logger: c.Logger.With("source", s.ID), Buffer: c.Limits.Fetched / int64(len(c.Plan.Sources)),
 		Aligned: aligned, EventTime: s.Time != nil, OrderMatters: s.OrderMatters,
+	}
+	if c.Pacer != nil {
+		env.Pacer = c.Pacer
 	}
 	if s.Time != nil {
 		env.Idle = idleTimeout(s.Time)

@@ -40,8 +40,8 @@ func (p *planner) readThrough(i int, now time.Time) int64 {
 	if p.isPaused(s.ID) || len(p.leftOut[s.ID]) > 0 {
 		return 0
 	}
+	through := p.sources.pacer.FetchedAt(now).UnixMilli()
 	all := p.sources.emitters[i].Status()
-	through := now.UnixMilli()
 	isComplete := p.cfg.Bounded || s.ReadsFiles
 	for _, st := range all {
 		if !st.AtEnd {

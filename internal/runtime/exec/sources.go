@@ -11,6 +11,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/pace"
 )
 
 // sources owns the open emitters and merges their ready signals. The list is fixed once Open has returned.
@@ -22,6 +23,7 @@ type sources struct {
 	// unheeded has, for each source, the time of its first signal since planning last visited it, or 0.
 	unheeded []atomic.Int64
 	ready    chan struct{}
+	pacer    *pace.Pacer
 
 	open       context.Context // done when close begins
 	stop       context.CancelFunc
@@ -33,8 +35,8 @@ type sources struct {
 // the next batch without waiting for the goroutine that forwards its signal.
 const restAfter = 64
 
-func newSources(n int) *sources {
-	s := &sources{misses: make([]atomic.Int32, n), ready: make(chan struct{}, 1)}
+func newSources(n int, pacer *pace.Pacer) *sources {
+	s := &sources{misses: make([]atomic.Int32, n), ready: make(chan struct{}, 1), pacer: pacer}
 	s.unheeded = make([]atomic.Int64, n)
 	s.open, s.stop = context.WithCancel(context.Background())
 	return s
@@ -51,7 +53,7 @@ func (s *sources) add(em emitter.Emitter) {
 				// clock: it only bounds the staleness
 				unheeded.CompareAndSwap(0, time.Now().UnixNano()) //nolint:forbidigo // staleness is in real time, unlike Config.Now
 				misses.Store(0)
-				s.signal()
+				s.signalInput()
 			case <-s.open.Done():
 				return
 			}
@@ -76,8 +78,14 @@ func (s *sources) wakeAll() {
 	}
 }
 
-// signal asks the runner to call Plan.
+// signal asks the runner to call Plan at once.
 func (s *sources) signal() {
+	s.signalInput()
+	s.pacer.Hurry()
+}
+
+// signalInput asks the runner to call Plan when the pacer admits new input.
+func (s *sources) signalInput() {
 	select {
 	case s.ready <- struct{}{}:
 	default:
@@ -146,9 +154,10 @@ func (s *sources) close(ctx context.Context) error {
 }
 
 // ListedAt returns the latest time, up to now, at which a source's status listed every partition that the source had
-// discovered. source is its index. The time can be in the past, because only planning admits new partitions, and
-// planning may be paused.
+// discovered. source is its index. The time can be in the past, because a source may be resting, and
+// because only planning admits new partitions, and planning may be paused.
 func (x *Executor) ListedAt(source int, now time.Time) time.Time {
+	now = x.sources.pacer.FetchedAt(now)
 	if at := x.sources.unheeded[source].Load(); at != 0 && at < now.UnixNano() {
 		return time.Unix(0, at)
 	}

@@ -50,6 +50,7 @@ type Watcher struct {
 	o     WatchOptions
 	feed  *feed
 	store *Store
+	leave func() // tells the pacer that the state is no longer followed
 	read  func() (*query.Answers, *pebblestate.Snapshot, error)
 	// mayRefuse says that, under the plan of the last Update, a batch can make the state unreadable without changing it.
 	mayRefuse bool
@@ -88,6 +89,7 @@ type feed struct {
 func (s *Supervisor) Watch(o WatchOptions) (*Watcher, error) {
 	o.MaxBytes = cmp.Or(o.MaxBytes, DefaultWatchBytes)
 	w := &Watcher{o: o, feed: &s.feed, store: s.store, wake: make(chan struct{}, 1), lost: true}
+	w.leave = s.pacer.Attend()
 	w.read = func() (*query.Answers, *pebblestate.Snapshot, error) { return s.Read() }
 	s.feed.mu.Lock()
 	s.feed.watchers = append(s.feed.watchers, w)
@@ -325,6 +327,7 @@ func (w *Watcher) release() {
 
 // Close stops following the state.
 func (w *Watcher) Close() {
+	w.leave()
 	w.release()
 	w.feed.mu.Lock()
 	defer w.feed.mu.Unlock()

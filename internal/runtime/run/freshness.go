@@ -219,6 +219,7 @@ func ofSources(p *plan.Plan, ends map[batch.Partition]int64) map[batch.Partition
 
 // Await blocks until the run has committed up to the offsets that Ends has returned.
 func (f *freshness) Await(ctx context.Context, ends map[batch.Partition]int64) error {
+	defer f.s.pacer.Attend()()
 	// The answer can change without a commit: a term may end, or a source's transaction may turn out to be incomplete.
 	recheck := time.NewTicker(100 * time.Millisecond)
 	defer recheck.Stop()

@@ -55,6 +55,7 @@ func (f *freshness) catchUpWithMaster(ctx context.Context) error {
 
 // report returns the sources' end offsets, encoded for another worker.
 func (f *freshness) report(ctx context.Context) ([]byte, error) {
+	defer f.s.pacer.Attend()() // the worker will wait for them
 	ends, err := f.Ends(ctx)
 	if err != nil {
 		return nil, err

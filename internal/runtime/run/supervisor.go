@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/pace"
 	"github.com/tridentd/tridentd/internal/base/reuse"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -38,6 +39,7 @@ type Supervisor struct {
 	notices  *notice.Board
 	open     atomic.Pointer[[]exec.OpenWindows] // set when a bounded run has caught up
 	paused   atomic.Bool
+	pacer    pace.Pacer
 	feed     feed
 	readers  readers
 	sizes    stateSizes
@@ -181,6 +183,7 @@ func (s *Supervisor) Wait() error {
 
 // WaitFor blocks until txid has committed, the run has ended or ctx is done.
 func (s *Supervisor) WaitFor(ctx context.Context, txid batch.Txid) error {
+	defer s.pacer.Attend()()
 	for {
 		at, changed := s.progress.get()
 		if at.txid >= txid {

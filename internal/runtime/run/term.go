@@ -160,7 +160,7 @@ func (t *term) connect(ctx, leased context.Context) (err error) {
 	c.reloads = s.reloads
 	c.repair(ms)
 	r, err := runner.New(runner.Config{
-		Coordinator: coordination(p), Snapshot: snap, Executor: c,
+		Coordinator: coordination(p), Snapshot: snap, Executor: c, Pacer: &s.pacer, Period: s.periodOf(p),
 		Logger: s.log, Observe: t.observer(g, ms), StopTimeout: StopTimeout,
 	})
 	if err != nil {
@@ -193,6 +193,14 @@ func (t *term) connect(ctx, leased context.Context) (err error) {
 	return err
 }
 
+// periodOf returns the period of a steady stream. A bounded run has only a backlog.
+func (s *Supervisor) periodOf(p *plan.Plan) time.Duration {
+	if s.cfg.UntilCaughtUp {
+		return 0
+	}
+	return p.Period()
+}
+
 // openExecutor returns an executor whose sources and sinks are open. It returns nil if it fails or is interrupted.
 func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, snap txstate.Snapshot, err error) {
 	s := t.s
@@ -208,6 +216,7 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 		cfg.Delivery.Refill, cfg.Delivery.Fresh = nil, s.cfg.Fresh && at.txid == 0
 	}
 	cfg.Notices = s.notices
+	cfg.Pacer = &s.pacer
 	cfg.Stopping = s.shutdown.draining.c
 	if s.member == nil { // in a cluster, the slots do the work
 		cfg.Monitor = &s.monitor

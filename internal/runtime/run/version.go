@@ -94,6 +94,15 @@ func (s *Supervisor) takeStoredTypes(ctx context.Context, db *pebblestate.DB) {
 // ReadGate returns the read gate for snapshots of a run's store.
 func (s *Supervisor) ReadGate() *query.ReadGate { return s.version.Load().readGate }
 
+// NoteRead makes batches follow their input closely for a moment, because someone reads the results.
+func (s *Supervisor) NoteRead() { s.pacer.NoteRead() }
+
+// ReadRows is Read for a user who reads results.
+func (s *Supervisor) ReadRows() (*query.Answers, *pebblestate.Snapshot, error) {
+	s.NoteRead()
+	return s.Read()
+}
+
 // Read returns a snapshot as of the last commit, and the version that has computed it. The caller closes the snapshot.
 func (s *Supervisor) Read() (*query.Answers, *pebblestate.Snapshot, error) {
 	v, snap, err := s.snapshot()
