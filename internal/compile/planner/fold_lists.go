@@ -27,7 +27,7 @@ type folder struct{ columns *algebra.Columns }
 // given conditions.
 func (f folder) rewrite(n *node, read []id, conditions []*expr) *node {
 	if n.Op == algebra.View { // its plan must not depend on its readers
-		read, conditions = nil, nil
+		read, conditions = readOfView(n, read), nil
 	}
 	if n.Op == algebra.Filter || n.Op == algebra.Join {
 		conditions = slices.Concat(conditions, n.Exprs)
@@ -50,6 +50,13 @@ func (f folder) rewrite(n *node, read []id, conditions []*expr) *node {
 		return folded
 	}
 	return n
+}
+
+// readOfView returns those of the columns that its readers take from a view. That can include the position of a list's
+// element, which is not one of the view's own columns, but orders the input of an aggregate.
+func readOfView(view *node, read []id) []id {
+	own, _ := split(read, view.Has)
+	return own
 }
 
 // joinsOwnRows reports whether the right side of a join is computed from the left row alone. It is false if the left

@@ -61,7 +61,7 @@ func (g listGuard) rewrite(n *node) *node {
 // below returns the guard for one input of n.
 func (g listGuard) below(n *node, side int) listGuard {
 	if n.Op == algebra.View { // its plan must not depend on its readers
-		g.read = nil
+		g.read = readOfView(n, g.read)
 	}
 	g.read = slices.Concat(g.read, n.Uses())
 	isInterval := n.Between != nil
