@@ -14,7 +14,7 @@ func TestThePeriodOfASteadyStream(t *testing.T) {
 		table  = "CREATE TABLE o (id text, n bigint, at timestamptz) WITH (connector = 'file', paths = 'o', format = 'json', event_time = 'at', %s);\n"
 		sums   = "SELECT window_start, sum(n) AS n FROM o, tumble(at, interval '1 hour') GROUP BY window_start;\n"
 		closed = "CREATE TABLE closed WITH (connector = 'sqlite', path = 'a.db', table = 't', emit = 'final') AS " + sums
-		open   = "CREATE TABLE changing WITH (connector = 'sqlite', path = 'b.db', table = 't') AS " + sums
+		open   = "CREATE TABLE changing WITH (connector = 'sqlite', path = 'b.db', table = 't', emit = 'updates') AS " + sums
 		copied = "CREATE TABLE copied WITH (connector = 'sqlite', path = 'c.db', table = 't') AS SELECT id FROM o;\n"
 	)
 	for name, c := range map[string]struct {
