@@ -28,6 +28,9 @@ func TestReferenceListsAllFunctions(t *testing.T) {
 	types := []string{"int", "float", "decimal", "string", "timestamp", "bool", "bytes", "list", "any"}
 	for _, name := range agg.Names() {
 		f, _ := agg.Lookup(name)
+		if name == "distinct" { // only schemas call it that
+			name = "approx_count_distinct"
+		}
 		row, ok := rows[name]
 		if !ok {
 			t.Errorf("%s has no row", name)

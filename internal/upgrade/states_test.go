@@ -153,7 +153,7 @@ func TestLateLookups(t *testing.T) {
 	p := newProject(t, "p.sql", `
 CREATE TABLE taxes (item text PRIMARY KEY, tax int, at timestamptz)
   WITH (connector = 'file', paths = 'taxes', format = 'json', event_time = 'at', history = '1d');
-CREATE TABLE orders (item text, at timestamptz) WITH (connector = 'file', paths = 'orders', format = 'json', event_time = 'at');
+CREATE TABLE orders (item text, at timestamptz) WITH (connector = 'file', paths = 'orders', format = 'json', event_time = 'at', lateness = '0s');
 CREATE MATERIALIZED VIEW taxed AS SELECT sum(tax) FROM orders o JOIN taxes FOR SYSTEM_TIME AS OF o.at USING (item);`)
 	p.put("taxes", `{"item":"tea","tax":5,"at":"2025-06-01T00:00:00Z"}`)
 	const order = `{"item":"tea","at":"2025-06-01T00:00:00Z"}`

@@ -313,7 +313,7 @@ func (p *pipeline) step(t *rapid.T, s *stream) {
 		o := rapid.SampledFrom(p.counts).Draw(t, "state")
 		then("- lookup: {state: "+o.name+"_k, key: k, as: found}\n      - set: {n: found.c}", func(in, rows []row) []row {
 			for i, r := range rows {
-				same := filter(o.rows(in), func(x row) bool { return x.k == r.k && x.batch <= r.batch })
+				same := filter(o.rows(in), func(x row) bool { return r.k != nil && x.k == r.k && x.batch <= r.batch })
 				rows[i].n = nil
 				if len(same) > 0 {
 					rows[i].n = int64(len(same))
@@ -343,10 +343,13 @@ func (p *pipeline) join(t *rapid.T, s, o *stream, then func(string, func(in, row
 	then(fmt.Sprintf("- join: {with: %s, kind: %s, on: {k: k}%s%s", o.name, kind, text, as), func(in, left []row) (all []row) {
 		right := o.rows(in)
 		meet := func(x, y row) bool {
-			if within > 0 {
-				return x.k == y.k && max(x.at-y.at, y.at-x.at) <= within
+			if x.k == nil || x.k != y.k {
+				return false
 			}
-			return x.k == y.k && x.batch == y.batch
+			if within > 0 {
+				return max(x.at-y.at, y.at-x.at) <= within
+			}
+			return x.batch == y.batch
 		}
 		for _, x := range left {
 			partners := filter(right, func(y row) bool { return meet(x, y) })

@@ -63,12 +63,15 @@ func netChanges(r *enginetest.Result, sink string, txid batch.Txid) (all []strin
 	return all
 }
 
-func TestOpenWindowsDoNotGrow(t *testing.T) {
+func TestViewsOfOpenWindowsGrowOnlyWithoutARetention(t *testing.T) {
 	for name, query := range openQueries {
-		pl := compileText(t, salesAndPayments+"CREATE MATERIALIZED VIEW v WITH (emit = 'updates') AS "+query+
-			"; CREATE MATERIALIZED VIEW reader AS TABLE v")
-		if growing := pl.Explain(1).Unbounded; len(growing) > 0 {
+		text := salesAndPayments + "CREATE MATERIALIZED VIEW v WITH (emit = 'updates') AS " + query +
+			"; CREATE MATERIALIZED VIEW reader AS TABLE v"
+		if growing := compileText(t, "SET window_retention = '7d';"+text).Explain(1).Unbounded; len(growing) > 0 {
 			t.Errorf("%s: %v", name, growing)
+		}
+		if growing := compileText(t, text).Explain(1).Unbounded; len(growing) != 2 {
+			t.Errorf("%s, without a retention: %v", name, growing)
 		}
 	}
 }

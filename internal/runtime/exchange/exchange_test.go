@@ -43,7 +43,7 @@ func sample(t testing.TB, task int) *exchange.TaskOutput {
 		Rejected: []plan.Rejected{
 			plan.NameRow("key 1", plan.WithPolicy(plan.Skip, plan.Rejected{
 				Kind: plan.RejectLate, Offset: 9, Timestamp: 8, Key: []byte{}, Value: []byte("v"), Headers: headers,
-				Step: "window", Cause: "late", Remedy: "wait", From: &plan.Origin{Partition: p, Offset: 6},
+				Step: "window", Cause: "late", Remedy: "wait", Delay: 3, From: &plan.Origin{Partition: p, Offset: 6},
 			})),
 			{Kind: plan.RejectBad},
 		},

@@ -31,7 +31,8 @@ import (
 // planOf compiles a fixture's pipeline, given by its file or by the name of a Go pipeline.
 func planOf(pipeline string) (*plan.Plan, error) {
 	for _, p := range []*engine.Pipeline{
-		flights.Flights(), operators.Letters(), operators.Operators(), orders.Orders(), reach.Reach(),
+		rejectingFuture(operators.Letters()), rejectingFuture(operators.Operators()),
+		flights.Flights(), orders.Orders(), reach.Reach(),
 		ownsink.Stock(&ownsink.File{Path: "stock.bolt"}), readings.Readings("out"), sessions.Sessions(), trending.Trending(),
 	} {
 		if p.Name() == pipeline {

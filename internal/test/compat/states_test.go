@@ -59,7 +59,7 @@ sources:
     file: {paths: [in/events-*.jsonl]}
     decode: json
     types: {id: string, user: string, kind: string, tags: string, code: string, amount: decimal, n: int, ratio: float, at: timestamp}
-    time: {field: at, lateness: 2m, idle: 36500d}
+    time: {field: at, lateness: 2m, idle: 36500d, future: 1h}
 streams:
   sliding:
     from: events

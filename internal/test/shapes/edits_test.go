@@ -82,7 +82,8 @@ func TestEditOfRenamedAndReturningStates(t *testing.T) {
 	s.run(totals[reordered]("sums"), engine.WithMigration(renamed))
 	s.expectTotal("sums")
 
-	if err := s.try(s.pipeline(nested(func(*struct{ N int }) {}))); err != nil {
+	added := engine.Migration{Name: "add", Backfill: []string{"accounts"}}
+	if err := s.try(s.pipeline(nested(func(*struct{ N int }) {}), engine.WithMigration(added))); err != nil {
 		t.Fatal(err)
 	}
 	expectText(t, s.refusal(totals[reworked]("sums")), "field wallet.Balance is removed")

@@ -83,7 +83,7 @@ func TestStreamRemembersItsKeysWhenItsOnlyViewStartsAgain(t *testing.T) {
 	for _, flags := range []string{"--start-empty revenue", "--rebuild revenue --from-input"} {
 		t.Run(flags, func(t *testing.T) {
 			s := deduplicatingShop(t, revenue)
-			s.write("orders-000.jsonl", "")
+			s.write("orders-.jsonl", "") // a numbered name would belong before the files that have been read
 			s.must("migrate", strings.Fields(flags)...)
 			s.sellAgain(order{"b", 20, 0}, order{"a", 7, 1})
 			s.expect("TABLE revenue", "a,7,1")

@@ -198,6 +198,10 @@ var onKeys = []use{
 		a := side(s)
 		keep(engine.MultiJoin(func(j *engine.Joined[string]) event { return check(*a.Row(j)) }, a, side(good(s))))
 	}},
+	{"BatchMultiJoin", func(s stream) {
+		a := side(s)
+		keep(engine.BatchMultiJoin(func(j *engine.Joined[string]) event { return check(*a.Row(j)) }, a, side(good(s))))
+	}},
 	{"MultiReduce", func(s stream) {
 		a := engine.Inner(engine.GroupBy(s, func(e event) string { return e.Key + e.location() }))
 		keep(engine.MultiReduce(func(b *engine.Batch, g *engine.Group[string], emit func(event)) error {

@@ -46,6 +46,9 @@ var undrawn = map[string]string{
 	"topn: Gap":        "go yaml sql",
 }
 
+// settinglessKind declares only its name, so no edit can change a setting of it. It also needs updating input.
+const settinglessKind = "dedup of changes"
+
 // coverageSeeds is the number of seeds whose edits must change every setting. A full run has more.
 const coverageSeeds = 1200
 
@@ -85,7 +88,7 @@ func TestRandomSettingsEditsEverySetting(t *testing.T) {
 		}
 	}
 	for _, kind := range declaredKinds(s) {
-		if !isDrawn[kind] {
+		if !isDrawn[kind] && kind != settinglessKind {
 			t.Errorf("the operator %s is never drawn", kind)
 		}
 	}

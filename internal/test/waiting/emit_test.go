@@ -270,7 +270,7 @@ func TestANewReaderHasTheWindowsOfItsView(t *testing.T) {
 	e.readRound(w, 0)
 	e.readRound(w, 1)
 	w.Expires = false
-	e.text = w.sql()
+	e.text = "SET window_retention = '7d';" + w.sql()
 	e.readRound(w, 2)
 	w.Expires = true
 	const reader = "CREATE MATERIALIZED VIEW reader AS SELECT * FROM totals;"
