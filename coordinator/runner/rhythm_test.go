@@ -205,6 +205,24 @@ func TestAReaderSuspendsTheRhythm(t *testing.T) {
 	})
 }
 
+func TestTheTimeOfTheLastFetchIsNeverAheadOfARecordThatWaits(t *testing.T) {
+	runPaced(t, 0, func(t *testing.T, p *paced) {
+		p.settle(t)
+		for range 3000 {
+			p.brokers[0].write(1)
+			time.Sleep(300 * time.Microsecond)
+			synctest.Wait()
+			fetchedAt := p.pacer.FetchedAt(time.Now())
+			p.brokers[0].mu.Lock()
+			waiting := p.brokers[0].records
+			p.brokers[0].mu.Unlock()
+			if len(waiting) > 0 && waiting[0].Before(fetchedAt) {
+				t.Fatalf("a record from %s before that time has not been fetched", fetchedAt.Sub(waiting[0]))
+			}
+		}
+	})
+}
+
 func TestACommandDoesNotWaitForTheTick(t *testing.T) {
 	runPaced(t, 0, func(t *testing.T, p *paced) {
 		p.settle(t)

@@ -54,19 +54,22 @@ func TestAddedPartitionJoinsBeforeLaterRecordsArePlanned(t *testing.T) {
 
 func TestListingsAreSpacedOutUnlessThereIsABacklog(t *testing.T) {
 	for name, c := range map[string]struct {
-		partitions int32
-		unread     int64
-		full       bool
-		want       time.Duration
+		partitions   int32
+		unread, open int64
+		isolation    Isolation
+		full         bool
+		want         time.Duration
 	}{
-		"few partitions":    {partitions: 20, want: time.Millisecond},
-		"many partitions":   {partitions: 1000, want: 50 * time.Millisecond},
-		"the longest pause": {partitions: 20_000, want: maxWait},
-		"a backlog":         {partitions: 1000, unread: 1},
-		"a buffer is full":  {partitions: 1000, full: true},
+		"few partitions":       {partitions: 20, want: time.Millisecond},
+		"many partitions":      {partitions: 1000, want: 50 * time.Millisecond},
+		"the longest pause":    {partitions: 20_000, want: maxWait},
+		"a backlog":            {partitions: 1000, unread: 1},
+		"an open transaction":  {partitions: 1000, open: 1, want: 50 * time.Millisecond},
+		"its records are read": {partitions: 1000, open: 1, isolation: ReadUncommitted},
+		"a buffer is full":     {partitions: 1000, full: true},
 	} {
-		p := &partition{lso: c.unread}
-		f := fetcher{e: &Emitter{partitions: map[batch.Partition]*partition{}}}
+		p := &partition{lso: c.unread, hw: c.unread + c.open}
+		f := fetcher{e: &Emitter{cfg: Config{Isolation: c.isolation}, partitions: map[batch.Partition]*partition{}}}
 		for number := range c.partitions {
 			f.e.partitions[batch.Partition{Number: number}] = p
 		}

@@ -296,14 +296,10 @@ func (e *Emitter) Status() []emitter.Status {
 	for i, id := range e.order {
 		p := e.partitions[id]
 		p.mu.Lock()
-		end := p.hw
-		if e.cfg.Isolation == ReadCommitted {
-			end = p.lso
-		}
 		err := p.trouble(now)
 		plannable := err == nil && !e.awaitsAdmission.Load()
 		out[i] = emitter.Status{
-			Partition: id, End: end, LogEnd: p.hw, Start: p.logStart,
+			Partition: id, End: p.end(e.cfg.Isolation), LogEnd: p.hw, Start: p.logStart,
 			AtEnd:  plannable && p.answered && p.buf.ahead == 0 && p.buf.planned == p.buf.next && p.buf.next >= p.hw,
 			Oldest: p.buf.oldest(),
 			Err:    err,

@@ -299,7 +299,7 @@ func (f *fetcher) fetch(s survey) {
 // that the fetch has called findAdded.
 func (f *fetcher) pace(s survey, hasListed bool) {
 	e := f.e
-	if !s.all || slices.ContainsFunc(s.wants, want.isBehind) {
+	if !s.all || f.handOver || slices.ContainsFunc(s.wants, f.hasWork) {
 		if e.pacer != nil {
 			e.pacer.Behind()
 		}
@@ -311,11 +311,11 @@ func (f *fetcher) pace(s survey, hasListed bool) {
 	}
 }
 
-// isBehind reports whether the broker has more records of the partition than have been fetched.
-func (w want) isBehind() bool {
+// hasWork reports whether a partition has failed, or has more records than have been fetched.
+func (f *fetcher) hasWork(w want) bool {
 	w.p.mu.Lock()
 	defer w.p.mu.Unlock()
-	return w.p.buf.next < w.p.lso
+	return w.p.err != nil || w.p.buf.next < w.p.end(f.e.cfg.Isolation)
 }
 
 // answersIn indexes the partitions of a response. names has the topics that it identifies by ID.

@@ -117,6 +117,14 @@ func (p *partition) rewind(next int64, epoch int32) {
 	p.answered = false
 }
 
+// end returns the offset after the last record that can be read. The caller holds p.mu.
+func (p *partition) end(isolation Isolation) int64 {
+	if isolation == ReadCommitted {
+		return p.lso
+	}
+	return p.hw
+}
+
 // position returns the position of the next fetch. The caller holds p.mu.
 func (p *partition) position() batch.Position {
 	return batch.Position{Partition: p.id, Next: p.buf.next, Identity: p.topic.identity(), LeaderEpoch: p.epoch}

@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"cmp"
 	"slices"
 	"time"
 )
@@ -13,7 +12,7 @@ const (
 	longestPeriod = time.Second
 	// latenessShare is the part of the lateness that a period may add to the delay of results that wait for it anyway.
 	latenessShare = 50
-	// idleShare is the part of an idle timeout for which a source may rest, so that it is not taken for idle.
+	// idleShare is the part of an idle timeout for which a source may rest. That time is added to the timeout.
 	idleShare = 4
 )
 
@@ -28,7 +27,7 @@ func (p *Plan) Period() time.Duration {
 	}
 	for _, s := range p.Sources {
 		if s.Time != nil {
-			period = min(period, cmp.Or(max(s.Time.Idle, 0), DefaultIdle)/idleShare)
+			period = min(period, s.Time.IdleTimeout()/idleShare)
 		}
 	}
 	return period

@@ -98,6 +98,14 @@ type EventTime struct {
 // AcceptsIdleness reports whether the user has said that event time may move on without the source while it is silent.
 func (e *EventTime) AcceptsIdleness() bool { return e.Idle > 0 || e.Advances }
 
+// IdleTimeout returns Idle, or else its default.
+func (e *EventTime) IdleTimeout() time.Duration {
+	if e.Idle > 0 {
+		return e.Idle
+	}
+	return DefaultIdle
+}
+
 // Defaults of EventTime.
 const (
 	DefaultIdle   = time.Minute

@@ -214,7 +214,7 @@ func (p *Pacer) beginRest() <-chan struct{} {
 	if p.rhythm.stage == off {
 		return nil
 	}
-	woken := p.rhythm.rest(time.Now())
+	woken := p.rhythm.rest()
 	if p.rhythm.hasGathered() {
 		p.notify()
 	}
@@ -230,12 +230,12 @@ func (p *Pacer) Behind() {
 	}
 }
 
-// FetchedAt returns the time since which some source has rested, or else now. The sources know of no later record.
+// FetchedAt returns the time up to which the sources have looked for records. Without a rhythm, that is now.
 func (p *Pacer) FetchedAt(now time.Time) time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.rhythm.resting > 0 && p.rhythm.restedAt.Before(now) {
-		return p.rhythm.restedAt
+	if p.rhythm.stage != off && p.rhythm.fetchedAt.Before(now) {
+		return p.rhythm.fetchedAt
 	}
 	return now
 }

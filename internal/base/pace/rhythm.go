@@ -44,9 +44,10 @@ type rhythm struct {
 	retryAt    time.Time // the end of the cooldown
 
 	resting  int           // the sources that wait for woken
-	restedAt time.Time     // when the first of them began to wait
 	woken    chan struct{} // nil while no source waits
 	fetching int           // the sources that have been woken, and do not rest again yet
+	// fetchedAt is the last tick whose fetches have been gathered, or else the start of the rhythm.
+	fetchedAt time.Time
 }
 
 // gatherFor returns how long after a tick the batch starts at the latest.
@@ -54,6 +55,9 @@ func (r *rhythm) gatherFor() time.Duration { return min(r.period/4, longestGathe
 
 // begin starts a period.
 func (r *rhythm) begin(now time.Time, isTrial bool) {
+	if r.stage == off {
+		r.fetchedAt = now
+	}
 	r.tick = now.Add(r.period)
 	r.heard = false
 	r.isTrial = isTrial
@@ -77,9 +81,9 @@ func (r *rhythm) stop() {
 }
 
 // rest adds a source that has fetched new records. It returns a channel that is closed when it should fetch again.
-func (r *rhythm) rest(now time.Time) <-chan struct{} {
+func (r *rhythm) rest() <-chan struct{} {
 	if r.resting == 0 {
-		r.restedAt, r.woken = now, make(chan struct{})
+		r.woken = make(chan struct{})
 	}
 	r.resting++
 	r.fetching = max(r.fetching-1, 0)
@@ -133,6 +137,7 @@ func (r *rhythm) next(now time.Time, tries bool) {
 		r.stop()
 		return
 	}
+	r.fetchedAt = r.tick
 	r.untilTrial--
 	r.hadBatch = false
 	r.begin(now, tries && r.untilTrial == 0)

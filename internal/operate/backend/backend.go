@@ -153,7 +153,7 @@ func (b *Backend) Status(ctx context.Context) server.Status {
 
 // States implements server.Backend.
 func (b *Backend) States(context.Context) ([]state.Schema, error) {
-	snap, err := b.h.Snapshot()
+	snap, err := b.run.Store().Snapshot()
 	if err != nil {
 		return nil, err
 	}

@@ -60,7 +60,7 @@ func (b *Backend) stateSizes(ctx context.Context) map[string]pebblestate.Size {
 	if began.Before(c.until) {
 		return c.byState
 	}
-	snap, err := b.h.Snapshot()
+	snap, err := b.run.Store().Snapshot()
 	if err != nil {
 		return nil
 	}

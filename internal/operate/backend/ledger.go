@@ -17,7 +17,7 @@ func (b *Backend) extent(ctx context.Context) (first, last batch.Txid, _ error) 
 	if e == nil {
 		return 0, 0, err
 	}
-	snap, err := b.h.Snapshot()
+	snap, err := b.run.Store().Snapshot()
 	if err != nil {
 		return 0, 0, err
 	}

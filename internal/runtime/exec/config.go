@@ -65,6 +65,8 @@ type Config struct {
 	Notices compute.Notices
 	// Pacer is that of the runner. It may be nil.
 	Pacer *pace.Pacer
+	// Period is the longest time for which the pacer lets a source rest.
+	Period time.Duration
 	// Monitor lists the batches while they are processed. By default the executor has its own.
 	Monitor *monitor.Monitor
 
@@ -184,7 +186,7 @@ func (c *Config) newEmitter(s *plan.Source) (emitter.Emitter, error) {
 		env.Pacer = c.Pacer
 	}
 	if s.Time != nil {
-		env.Idle = idleTimeout(s.Time)
+		env.Idle = s.Time.IdleTimeout()
 	}
 	return s.Open(env)
 }

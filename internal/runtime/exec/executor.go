@@ -316,7 +316,7 @@ func (x *Executor) Success(b *batch.Batch) {
 	x.remote.Finish(b, remote.Run.Commit)
 	x.planner.overflows.noteCommit(b)
 	if x.planner.retire(f) {
-		defer x.sources.signal()
+		defer x.sources.signalInput()
 	}
 	x.stages.Notify(f.result) // while the sources still hold the records, so that Locate need not read them again
 	x.sources.ack(b, x.program.SourceAt)
@@ -408,6 +408,9 @@ func (x *Executor) Ready() <-chan struct{} { return x.sources.ready }
 
 // Wake makes Ready receive a value.
 func (x *Executor) Wake() { x.sources.signal() }
+
+// NoteInput makes the runner plan again when its pacer admits new input.
+func (x *Executor) NoteInput() { x.sources.signalInput() }
 
 // Due returns the time at which the pipeline needs a batch even without data, or the zero time.
 func (x *Executor) Due() time.Time { return x.Aligner.timeoutDue(x.planner.nextDue()) }

@@ -40,8 +40,8 @@ func (p *planner) chooseIdle(b *batch.Batch) {
 		for _, st := range all {
 			c := p.cursors[st.Partition]
 			isRead := st.AtEnd && st.Err == nil
-			isQuiet := !st.Dormant && isRead && !moves[st.Partition] && c.quietFor(b.Time) >= idleTimeout(rule)
-			if st.Dormant || isQuiet || isRead && c.staysTimeless(b.Time, idleTimeout(rule)) {
+			isQuiet := !st.Dormant && isRead && !moves[st.Partition] && c.quietFor(b.Time) >= p.idleTimeout(rule)
+			if st.Dormant || isQuiet || isRead && c.staysTimeless(b.Time, p.idleTimeout(rule)) {
 				idle = append(idle, st.Partition)
 			} else {
 				active = append(active, st.Partition)
@@ -76,8 +76,8 @@ func (p *planner) idleNow() watermark.Idleness {
 		for _, st := range all {
 			c := p.cursors[st.Partition]
 			isQuiet := st.AtEnd && st.Err == nil && c != nil && !c.quietSince.IsZero()
-			isIdle := st.Dormant || isQuiet && now.Sub(c.quietSince) >= idleTimeout(rule)
-			isIdle = isIdle || isQuiet && c.staysTimeless(now, idleTimeout(rule))
+			isIdle := st.Dormant || isQuiet && now.Sub(c.quietSince) >= p.idleTimeout(rule)
+			isIdle = isIdle || isQuiet && c.staysTimeless(now, p.idleTimeout(rule))
 			if !isIdle {
 				active = append(active, st.Partition)
 			}
@@ -135,8 +135,10 @@ func (e *env) timeRuleOf(part batch.Partition) *plan.EventTime {
 	return e.plan.Sources[i].Time
 }
 
-func idleTimeout(rule *plan.EventTime) time.Duration {
-	return cmp.Or(max(rule.Idle, 0), plan.DefaultIdle)
+// idleTimeout returns how long a partition must seem quiet to be idle. It adds the time for which a source can rest,
+// because records may have arrived meanwhile.
+func (e *env) idleTimeout(rule *plan.EventTime) time.Duration {
+	return rule.IdleTimeout() + e.cfg.Period
 }
 
 // timedExcept lists, in no order, the partitions of timed sources other than the given ones, which are sorted. The caller
@@ -176,7 +178,7 @@ func (p *planner) idleDue(c compute.Carry) time.Time {
 		if rule == nil {
 			continue
 		}
-		limit := idleTimeout(rule)
+		limit := p.idleTimeout(rule)
 		status := withSequences(p.aligner().status(em))
 		if p.countUnread(em.ID(), status) > 0 || p.hasArchive[em.ID()] {
 			// They are all idle from the same time, so one element stands for them.

@@ -86,7 +86,7 @@ func (p *planner) idleSince(source int, idle watermark.Idleness) time.Time {
 	if last.IsZero() {
 		return last
 	}
-	return last.Add(idleTimeout(src.Time))
+	return last.Add(p.idleTimeout(src.Time))
 }
 
 // timesWithoutData returns the event times that a batch without data would leave after the last committed one. The

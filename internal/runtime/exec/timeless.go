@@ -63,7 +63,7 @@ func (c *committer) shownBefore(part batch.Partition, was, now time.Time) time.T
 	if was.IsZero() {
 		return now
 	}
-	if now.Sub(was) >= idleTimeout(c.timeRuleOf(part)) {
+	if now.Sub(was) >= c.idleTimeout(c.timeRuleOf(part)) {
 		c.line.hasTimeless.Store(true)
 	}
 	return was

@@ -106,7 +106,7 @@ func (c *committer) Success(b *batch.Batch) {
 	c.assertDurable(b.Txid)
 	c.Executor.Success(b)
 	if c.small.Load() == uint64(b.Txid) {
-		c.Wake()
+		c.NoteInput()
 	}
 }
 

@@ -216,7 +216,7 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 		cfg.Delivery.Refill, cfg.Delivery.Fresh = nil, s.cfg.Fresh && at.txid == 0
 	}
 	cfg.Notices = s.notices
-	cfg.Pacer = &s.pacer
+	cfg.Pacer, cfg.Period = &s.pacer, s.periodOf(s.Plan())
 	cfg.Stopping = s.shutdown.draining.c
 	if s.member == nil { // in a cluster, the slots do the work
 		cfg.Monitor = &s.monitor
