@@ -12,8 +12,6 @@ import (
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
-const exitConfiguration = 2
-
 // printedStatements returns the statements in the remedy of a run.
 func printedStatements(t *testing.T, printed string) string {
 	t.Helper()
@@ -42,7 +40,7 @@ func TestCreatedTableHoldsEachType(t *testing.T) {
 			r.exec(existing + ";")
 			pipeline := declarations + fmt.Sprintf("CREATE TABLE awkward %s WITH (%s);\nCREATE TABLE copied WITH (%s) AS TABLE awkward;",
 				definition(r.columns), r.fromCopy(p), r.sink("back"))
-			r.exec(printedStatements(t, p.run(exitConfiguration, pipeline)))
+			r.exec(printedStatements(t, p.run(exitInvalid, pipeline)))
 			p.run(0, pipeline)
 			r.expectEqual("back", r.columns, nil)
 			r.expectLines(columnTypes("back"), r.lines(columnTypes("awkward"))...)
