@@ -24,10 +24,21 @@ func TestAMissingFieldGetsItsDefault(t *testing.T) {
 // The rows of a table and of a stream must equal the defaults as a query computes them.
 func TestDefaultsOfEachType(t *testing.T) {
 	defaults := [][2]string{
-		{"boolean", "true"}, {"numeric(5,1)", "1.26"}, {"real", "0.1"}, {"text", "''"}, {"char(3)", "'a'"},
-		{"bytea", `'\x00ff'`}, {"date", "'2026-03-01'"}, {"timestamptz", "'2026-03-01 10:00+01'"}, {"time", "'04:05'"},
-		{"interval", "'1 month 2 hours'"}, {"jsonb", `'{"a": 1.0}'`}, {"text[]", "'{}'"}, {"int[]", "ARRAY[1, NULL]"},
-		{"uuid", "'A0EEBC99-9C0B-4EF8-BB6D-6BB9BD380A11'"}, {"int", "NULL"},
+		{"boolean", "true"},
+		{"numeric(5,1)", "1.26"},
+		{"real", "0.1"},
+		{"text", "''"},
+		{"char(3)", "'a'"},
+		{"bytea", `'\x00ff'`},
+		{"date", "'2026-03-01'"},
+		{"timestamptz", "'2026-03-01 10:00+01'"},
+		{"time", "'04:05'"},
+		{"interval", "'1 month 2 hours'"},
+		{"jsonb", `'{"a": 1.0}'`},
+		{"text[]", "'{}'"},
+		{"int[]", "ARRAY[1, NULL]"},
+		{"uuid", "'A0EEBC99-9C0B-4EF8-BB6D-6BB9BD380A11'"},
+		{"int", "NULL"},
 	}
 	var columns, checks []string
 	for i, d := range defaults {
