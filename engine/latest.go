@@ -201,7 +201,7 @@ func (l *lastRows[K, V, T]) reportIfLate(rc *rec) {
 		return
 	}
 	rc.tc.Warn(l.late.Warning(rc.tc.Speller, l.history.Name, rc.time, mark))
-	if rc.tc.ExceedsPartlyLate(mark.Delay(rc.time)) {
+	if rc.tc.ExtendsPartlyLate(mark.Delay(rc.time)) {
 		rc.notePartlyLateAs(asof.LateVersion(rc.tc.Speller, l.history.Name, rc.time, mark))
 	}
 }

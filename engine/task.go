@@ -101,7 +101,7 @@ func (rc *rec) rejectLate(step string, mark plan.Watermark, cause string) {
 // later one.
 func (rc *rec) notePartlyLate(step string, mark plan.Watermark, start int64) {
 	delay := mark.Delay(rc.time)
-	if !rc.tc.ExceedsPartlyLate(delay) {
+	if !rc.tc.ExtendsPartlyLate(delay) {
 		return
 	}
 	rc.notePartlyLateAs(&plan.Rejected{Kind: plan.RejectLate, Step: step, Cause: mark.ClosedCause(start, rc.time), Delay: delay})

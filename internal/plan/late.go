@@ -36,15 +36,23 @@ func lowestWatermark(marks []int64, sources []int) Watermark {
 // Delay returns how far the watermark is past an event time.
 func (w Watermark) Delay(at int64) time.Duration { return time.Unix(0, int64(w)).Sub(time.Unix(0, at)) }
 
-// ExceedsPartlyLate reports whether a row with the given delay must replace tc.PartlyLate.
-func (tc *TaskContext) ExceedsPartlyLate(delay time.Duration) bool {
-	return !tc.Silent && (tc.PartlyLate == nil || delay > tc.PartlyLate.Delay)
+// ExtendsPartlyLate reports whether a row with the given delay belongs in tc.PartlyLate.
+func (tc *TaskContext) ExtendsPartlyLate(delay time.Duration) bool {
+	known := tc.PartlyLate
+	return !tc.Silent && (len(known) == 0 || delay < known[0].Delay || delay > known[1].Delay)
 }
 
-// NotePartlyLate makes r the value of tc.PartlyLate, if it has the longest delay so far.
+// NotePartlyLate adds r to tc.PartlyLate, if it has the shortest or the longest delay so far. The longest shows which
+// lateness is needed, and the shortest whether idleness has made a row late.
 func (tc *TaskContext) NotePartlyLate(r *Rejected) {
-	if tc.ExceedsPartlyLate(r.Delay) {
-		tc.PartlyLate = r
+	switch {
+	case !tc.ExtendsPartlyLate(r.Delay):
+	case len(tc.PartlyLate) == 0:
+		tc.PartlyLate = []Rejected{*r, *r}
+	case r.Delay < tc.PartlyLate[0].Delay:
+		tc.PartlyLate[0] = *r
+	default:
+		tc.PartlyLate[1] = *r
 	}
 }
 

@@ -142,10 +142,11 @@ type TaskContext struct {
 	// Rejected receives the rejected rows, in offset order. See CheckRejected.
 	Rejected []Rejected
 	rejected rejectedLog
-	// PartlyLate is the row with the longest delay among those that are too late for only some results: a row that has
-	// missed some of its sliding windows, or a version of a table that earlier lookups may have missed. It is nil if there
-	// is none. It is not rejected, and has no key or value. Its Remedy, if any, says what follows once a lateness is set.
-	PartlyLate *Rejected
+	// PartlyLate concerns the rows that are too late for only some results: a row that has missed some of its sliding
+	// windows, or a version of a table that earlier lookups may have missed. It is empty, or has those with the shortest
+	// and the longest delay. They are not rejected, and have no key or value. A Remedy says what follows once a lateness
+	// is set.
+	PartlyLate []Rejected
 	// Filtered counts the rows that filters have dropped.
 	Filtered int64
 	// Built counts the bytes that the steps have built beyond their input, if the task keeps buffers of that size. The

@@ -287,7 +287,7 @@ func (s *upsertStep) reportIfLate(i int32, at int64) {
 		return
 	}
 	tc.Warn(s.late.Warning(tc.Speller, s.table.State.Name, at, mark))
-	if tc.ExceedsPartlyLate(mark.Delay(at)) {
+	if tc.ExtendsPartlyLate(mark.Delay(at)) {
 		s.t.notePartlyLateAs(s.f.records[i], asof.LateVersion(tc.Speller, s.table.State.Name, at, mark))
 	}
 }

@@ -45,7 +45,7 @@ func (t *task) rejectLate(record int32, step string, delay time.Duration, cause 
 // counts in a later one.
 func (t *task) notePartlyLate(record int32, step string, mark plan.Watermark, start, at int64) {
 	delay := mark.Delay(at)
-	if !t.tc.ExceedsPartlyLate(delay) {
+	if !t.tc.ExtendsPartlyLate(delay) {
 		return
 	}
 	t.notePartlyLateAs(record, &plan.Rejected{Kind: plan.RejectLate, Step: step, Cause: mark.ClosedCause(start, at), Delay: delay})

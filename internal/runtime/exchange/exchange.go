@@ -41,7 +41,7 @@ type TaskOutput struct {
 	Keys     hotkey.Samples
 	Warnings []plan.Warning
 	// PartlyLate is as in plan.TaskContext.
-	PartlyLate *plan.Rejected
+	PartlyLate []plan.Rejected
 }
 
 // Stage identifies one stage of one attempt of a batch.

@@ -47,7 +47,7 @@ func sample(t testing.TB, task int) *exchange.TaskOutput {
 			})),
 			{Kind: plan.RejectBad},
 		},
-		PartlyLate: &plan.Rejected{Kind: plan.RejectLate, Offset: 5, Step: "window", Cause: "closed", Delay: 2},
+		PartlyLate: []plan.Rejected{{Kind: plan.RejectLate, Offset: 5, Step: "window", Cause: "closed", Delay: 2}},
 	}
 }
 

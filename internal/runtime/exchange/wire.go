@@ -51,10 +51,7 @@ func Append(b []byte, out *TaskOutput) []byte {
 	b = enc.AppendList(b, out.Sinks, func(b []byte, rs []sink.Record) []byte { return enc.AppendList(b, rs, plan.AppendRecord) })
 	b = enc.AppendList(b, out.Kept, appendKept)
 	b = enc.AppendList(b, out.Warnings, appendWarning)
-	b = enc.AppendBool(b, out.PartlyLate != nil)
-	if out.PartlyLate != nil {
-		b = plan.AppendRejected(b, *out.PartlyLate)
-	}
+	b = enc.AppendList(b, out.PartlyLate, plan.AppendRejected)
 	return enc.AppendList(b, out.Rejected, plan.AppendRejected)
 }
 
@@ -88,9 +85,7 @@ func Read(r *enc.Reader, shards int) *TaskOutput {
 	out.Sinks = enc.ReadList(r, func(r *enc.Reader) []sink.Record { return enc.ReadList(r, plan.ReadRecord) })
 	out.Kept = enc.ReadList(r, readKept)
 	out.Warnings = enc.ReadList(r, readWarning)
-	if r.Bool() {
-		out.PartlyLate = new(plan.ReadRejected(r))
-	}
+	out.PartlyLate = enc.ReadList(r, plan.ReadRejected)
 	out.Rejected = enc.ReadList(r, plan.ReadRejected)
 	return out
 }

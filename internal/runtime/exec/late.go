@@ -17,8 +17,8 @@ import (
 // If not, the row is a bad record, and stops its batch under the policy Stop.
 
 // lateRemedy returns the advice for a late row of a source with event time, or nil if the pipeline's settings accept
-// the loss of that row. before has the watermarks that the row was late for. isPartly says that the row is a task's
-// PartlyLate.
+// the loss of that row. before has the watermarks that the row was late for. isPartly says that the row is in a
+// task's PartlyLate.
 func (x *Executor) lateRemedy(f *flight, before *watermark.Times, src *plan.Source, row *plan.Rejected, isPartly bool) phrase.Phrase {
 	isLateByIdleness := !src.Time.AcceptsIdleness() && row.Delay <= before.Followed(x.plan, x.program.SourceAt[src.ID])
 	if !src.Time.LatenessUnset {
@@ -51,11 +51,11 @@ func wholeSeconds(d time.Duration) time.Duration {
 func (x *Executor) checkLate(f *flight, before *watermark.Times, res *compute.Result) error {
 	var failure error
 	var longest time.Duration
-	check := func(task int, row *plan.Rejected) {
+	check := func(task int, row *plan.Rejected, isPartly bool) {
 		if row.Delay <= longest {
 			return
 		}
-		if err := x.lateError(f, before, res, task, row); err != nil {
+		if err := x.lateError(f, before, res, task, row, isPartly); err != nil {
 			failure = err
 			longest = row.Delay
 		}
@@ -63,18 +63,22 @@ func (x *Executor) checkLate(f *flight, before *watermark.Times, res *compute.Re
 	for i := range res.Tasks {
 		if res.Counts.Late > f.knownLate {
 			for _, row := range res.Tasks[i].AllRejected {
-				check(i, row)
+				check(i, row, false)
 			}
 		}
-		if row := res.Tasks[i].PartlyLate; row != nil && (!f.fixed || f.checksPartlyLate) {
-			check(i, row)
+		if !f.fixed || f.checksPartlyLate {
+			for _, row := range res.Tasks[i].PartlyLate {
+				check(i, &row, true)
+			}
 		}
 	}
 	return failure
 }
 
 // lateError returns the error for a late row of the given task, or nil if the row may be rejected.
-func (x *Executor) lateError(f *flight, before *watermark.Times, res *compute.Result, task int, row *plan.Rejected) error {
+func (x *Executor) lateError(
+	f *flight, before *watermark.Times, res *compute.Result, task int, row *plan.Rejected, isPartly bool,
+) error {
 	origin := row.From
 	if task < len(res.Job.Ranges) {
 		origin = &plan.Origin{Partition: res.Tasks[task].Partition, Offset: row.Offset}
@@ -83,7 +87,7 @@ func (x *Executor) lateError(f *flight, before *watermark.Times, res *compute.Re
 		if src.OnBad != plan.Stop {
 			continue
 		}
-		advice := x.lateRemedy(f, before, src, row, row == res.Tasks[task].PartlyLate)
+		advice := x.lateRemedy(f, before, src, row, isPartly)
 		if advice == nil {
 			continue
 		}

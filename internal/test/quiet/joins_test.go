@@ -157,6 +157,18 @@ func TestARecordThatMissesASlidingWindowThroughIdlenessStops(t *testing.T) {
 	})
 }
 
+func TestARecordBeyondTheLatenessHidesNoneThatIdlenessHasMadeLate(t *testing.T) {
+	const beyond, within = "2,1999-12-20T08:00:00Z", "3,1999-12-20T10:45:00Z"
+	for _, lines := range [][]string{{beyond, within}, {within, beyond}} {
+		synctest.Test(t, func(t *testing.T) {
+			sliding := strings.Replace(hoursOfBoth, "tumble(at, interval '1 hour'", "hop(at, interval '30 minutes', interval '1 day'", 1)
+			j := newJob(t, twoStreams(sliding)).withSilentB()
+			j.add("b", lines...)
+			j.stopsForIdleness()
+		})
+	}
+}
+
 func TestARecordBeyondTheLatenessOfAnIdleSourceIsRejected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j := newJob(t, twoStreams(hoursOfBoth)).withSilentB()
