@@ -2,9 +2,12 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"sort"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -64,10 +67,7 @@ func (s *counter) Row(id, merged []byte) (err error) {
 		had, err = s.copies(id)
 	}
 	if had+c.added < 0 && err == nil && !c.unfit {
-		s.tc.Warn(plan.Warning{
-			Subject: "table " + s.table.Name, Text: "the database has deleted or updated a row that the table does not have",
-			Remedy: copyAgain.Spell(s.tc.Speller),
-		})
+		err = s.rejectUnknown()
 	}
 	has, d := max(had+c.added, 0), delta{kindSet, c.turn, c.row}
 	if has < had {
@@ -77,6 +77,18 @@ func (s *counter) Row(id, merged []byte) (err error) {
 		err = s.send(s.tc.Out[s.table.Slot], s.keyOf(id, n), d)
 	}
 	return err
+}
+
+// rejectUnknown applies the policy for bad records to the removal of a row that the table does not have.
+func (s *counter) rejectUnknown() error {
+	const cause = "the database has deleted or updated a row that the table does not have"
+	step := "table " + s.table.Name
+	if s.tc.Policy(plan.RejectBad, step) == plan.Stop {
+		return phrase.NewError(batch.Permanent, batch.CodeBadRecord, step, errors.New(cause), copyAgain)
+	}
+	row := plan.Rejected{Kind: plan.RejectBad, Step: step, Cause: cause, Remedy: copyAgain.Spell(s.tc.Speller)}
+	s.tc.Rejected = append(s.tc.Rejected, row)
+	return s.tc.CheckRejected()
 }
 
 func (s *counter) keyOf(id []byte, n int64) []byte {

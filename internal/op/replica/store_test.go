@@ -75,7 +75,7 @@ func (s *store) Sweep() error {
 	return nil
 }
 
-// apply runs a batch, and returns the error of the source's task.
+// apply runs a batch, and returns the error of the source's task or of the first exchange.
 func (s *store) apply(changes ...rowchange.Change) error {
 	s.tc = &plan.TaskContext{Batch: new(batch.Batch), OnBad: s.policy, State: func(string) state.Reader { return s.rows }}
 	s.retracted, s.emitted = nil, nil
@@ -92,10 +92,13 @@ func (s *store) apply(changes ...rowchange.Change) error {
 	if err := errors.Join(s.task.Begin(s.tc), s.task.Process(chunk), s.task.End()); err != nil {
 		return err
 	}
-	for _, run := range []func(){s.runHelper, s.runTable} {
-		for s.tc.Shard = 0; s.tc.Shard < testShards; s.tc.Shard++ {
-			run()
+	for s.tc.Shard = 0; s.tc.Shard < testShards; s.tc.Shard++ {
+		if err := s.runHelper(); err != nil {
+			return err
 		}
+	}
+	for s.tc.Shard = 0; s.tc.Shard < testShards; s.tc.Shard++ {
+		s.runTable()
 	}
 	return nil
 }
@@ -112,7 +115,7 @@ func (s *store) collect(inputs []*plan.Deltas) {
 	}
 }
 
-func (s *store) runHelper() {
+func (s *store) runHelper() error {
 	shuffle, next := s.exchanges[0].Kind.(*plan.Shuffle), s.exchanges[0].Next()
 	s.collect(s.tc.Out[:shuffle.Previews+1])
 	s.check(next.Begin(s.tc))
@@ -123,9 +126,11 @@ func (s *store) runHelper() {
 			s.check(err)
 			deltas[1] = merged
 		}
-		s.check(next.Row([]byte(key), slices.Concat(deltas...)))
+		if err := next.Row([]byte(key), slices.Concat(deltas...)); err != nil {
+			return err
+		}
 	}
-	s.check(next.End())
+	return next.End()
 }
 
 func (s *store) runTable() {

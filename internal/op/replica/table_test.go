@@ -167,6 +167,22 @@ func TestRowsThatStopTheRun(t *testing.T) {
 	}
 }
 
+func TestRemovingAnUnknownRowOfATableWithoutAKeyIsABadRecord(t *testing.T) {
+	s := newStore(t, testTable(false))
+	s.check(s.apply(set("1 1 1")))
+	if err := s.apply(remove("1 2 2")); batch.CodeOf(err) != batch.CodeBadRecord {
+		t.Errorf("the error is %v", err)
+	}
+	s.has("1 1 1")
+
+	s.policy = plan.Skip
+	s.check(s.apply(remove("1 2 2"), set("3 3 3")))
+	s.has("1 1 1", "3 3 3")
+	if len(s.tc.Rejected) != 1 {
+		t.Errorf("rejected %v", s.tc.Rejected)
+	}
+}
+
 func TestOnlyALoadRecordsTheColumns(t *testing.T) {
 	s := newStore(t, testTable(true))
 	lacks := func(want ...string) {
