@@ -61,7 +61,9 @@ func (o *rules) take(x *entry, e *Event) error {
 		return reject(o.c, o.table, e, cause, "if the snapshot was running then, the database no longer has the row, so set "+
 			"on_bad_record to skip; otherwise do that too, and take a blocking snapshot")
 	}
-	o.warnIfReadAgain(x, e)
+	if err := o.checkReadAgain(x, e); err != nil {
+		return err
+	}
 	return o.set(x, e)
 }
 

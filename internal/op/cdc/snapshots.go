@@ -2,6 +2,7 @@ package cdc
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -155,6 +156,8 @@ var (
 	setWhole   = phrase.Set(phrase.Option("snapshots", "whole").Where("on the source").InGo("debezium.Format.WholeSnapshots"))
 	setPartial = phrase.Set(phrase.Option("snapshots", "partial").Where("there").InGo("debezium.Format.PartialSnapshots"))
 
+	keepLacking = phrase.Set(phrase.Option("snapshots", "partial").Where("on the source").InGo("debezium.Format.PartialSnapshots"))
+
 	remedySnapshots = phrase.Of("if the connector's snapshots have all rows, %s to delete those that they lack; "+
 		"if they can have a filter, %s to keep them", setWhole, setPartial)
 )
@@ -171,14 +174,20 @@ func keylessSnapshotError(table string, e *Event) error {
 	return snapshotError(table, e.Origin, cause, remedy)
 }
 
-// warnIfReadAgain warns if a snapshot reads a stored row, and its events do not show which rows it lacks.
-func (o *rules) warnIfReadAgain(x *entry, e *Event) {
+// checkReadAgain fails if a snapshot reads a stored row, and its events do not show which rows it lacks. It only warns of
+// an incremental one, which is partial, and of an event without a time, which may be a repetition.
+func (o *rules) checkReadAgain(x *entry, e *Event) error {
 	switch {
-	case e.Op != debezium.OpSnapshot || !x.live || o.warned.snapshot:
+	case e.Op != debezium.OpSnapshot || !x.live:
 	case e.Snapshots == debezium.PartialSnapshots, !e.Incremental && !e.Unmarked && e.Position.IsInLog():
 	case e.Position.Time != 0 && e.Position.Time <= x.position.Time: // it is repeated, or has been overtaken
 	case e.Incremental && !x.snapshot && bytes.Equal(x.row, e.Row): // a first one runs concurrently with changes
-	default:
+	case !e.Incremental && e.Position.Time != 0:
+		cause := errors.New("the event belongs to a new snapshot, and lacks the marks or the position that show which rows are gone")
+		remedy := phrase.Of("to continue with the rows that the snapshot lacks, %s; only the snapshots of a "+
+			"connector that keeps the whole source of each event can delete them", keepLacking)
+		return snapshotError(o.table, e.Origin, cause, remedy)
+	case !o.warned.snapshot:
 		o.warned.snapshot = true
 		o.c.Warn(plan.Warning{
 			Subject: "table " + o.table + ", new snapshot",
@@ -187,4 +196,5 @@ func (o *rules) warnIfReadAgain(x *entry, e *Event) {
 			Remedy: "if the connector has missed deletes, take a blocking snapshot, and keep the whole source of each event",
 		})
 	}
+	return nil
 }
