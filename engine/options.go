@@ -47,6 +47,9 @@ type Options struct {
 	Fresh bool
 	// Refill names external states whose tables are overwritten with the store's rows at the start.
 	Refill []string
+	// AcceptZoneRules lets a pipeline from a file continue although the rules of a time zone have changed, and some of its
+	// retractions can depend on them. The store then records the new rules.
+	AcceptZoneRules bool
 	// ApproveOverwrite is called before Fresh or Refill destroys rows that the store does not hold, and that may exist
 	// nowhere else. If it returns a permanent error, the run stops with it and the rows stay. If ApproveOverwrite is
 	// nil, the rows are overwritten.

@@ -113,6 +113,8 @@ type Computation struct {
 	// Copies says, for each operator that receives retractions, whether it stores a copy of its input. It may be empty
 	// if no copy is optional.
 	Copies []Copy
+	// RetractsByZoneRules says that a row may be retracted wrongly once the rules of a time zone have changed.
+	RetractsByZoneRules bool
 	// Logical is the encoded relational plan, which the store keeps for FillPlanner.Copies and OperatorComparer. Outside
 	// SQL, it is nil unless a copy is optional.
 	Logical json.RawMessage

@@ -34,7 +34,8 @@ var (
 	Rename     = Flag{name: "--rename", field: "MigrateOptions.Rename"}
 	StartEmpty = Flag{name: "--start-empty", field: "MigrateOptions.StartEmpty"}
 
-	SkipRecord = Flag{name: "--skip-record", field: "Options.SkipRecords"}
+	AcceptZoneRules = Flag{name: "--accept-zone-rules", field: "Options.AcceptZoneRules"}
+	SkipRecord      = Flag{name: "--skip-record", field: "Options.SkipRecords"}
 
 	From = Flag{name: "--from", field: "VerifyOptions.From"}
 

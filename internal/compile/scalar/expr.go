@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/timefmt"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/base/vec"
 )
 
 // ColumnID identifies a column within a plan. The first column is 1, so 0 stands for none.
@@ -144,6 +145,21 @@ func (e *Expr) CallsGo() bool {
 func (e *Expr) UsesZoneRules() bool {
 	for n := range e.Nodes() {
 		if zone := n.zone(); zone != nil && (!zone.constant() || zone.Value.Kind() == value.String && timefmt.HasRules(zone.Value.Str())) {
+			return true
+		}
+	}
+	return false
+}
+
+// ParsesTimes reports whether it may read a time from a text, which can name a time zone.
+func (e *Expr) ParsesTimes() bool {
+	mayBeText := func(arg *Expr) bool {
+		t := arg.Type.Type
+		return !arg.constant() && (t.Kind == vec.String || t.Kind == vec.Any || t.Elem == vec.String)
+	}
+	for n := range e.Nodes() {
+		givesTimes := n.Type.Kind == vec.Time || n.Type.Elem == vec.Time
+		if (n.Op == Apply || n.Op == Convert) && givesTimes && slices.ContainsFunc(n.Args, mayBeText) {
 			return true
 		}
 	}

@@ -45,6 +45,7 @@ func Compile(logical *rel.Plan, names *catalog.Catalog) *plan.Plan {
 		p.Sources = append(p.Sources, &src)
 	}
 	p.SinksAwaitWatermarks = g.SinksAwaitWatermarks()
+	p.RetractsByZoneRules = g.RetractsByZoneRules()
 	linkAsOf(g, p)
 	c.markTombstones(g, p)
 	for _, s := range names.Sinks {

@@ -43,6 +43,7 @@ type Runner struct {
 	fresh     bool
 	refill    []string
 	skips     []string
+	newZones  bool // --accept-zone-rules
 	yes       bool
 	standby   bool
 	revision  string
@@ -62,7 +63,8 @@ func runCommand(a *app) *cobra.Command {
 			"it exits once every partition has reached the end that it had at the start." +
 			onlyIf(a.help.readsFiles, " SIGHUP makes it reload FILE.") + "\n\n" +
 			"Each flag can be set by a variable, such as TRIDENTD_TOKEN_FILE for --token-file. The exceptions are --data\n" +
-			"(TRIDENTD_DATA_DIR), and --start-over, --fresh, --refill, --skip-record and --yes, which are for one start.",
+			"(TRIDENTD_DATA_DIR), and --start-over, --fresh, --refill, --skip-record, --accept-zone-rules and --yes, which are\n" +
+			"for one start.",
 		Example: exampleLines(
 			a.help.example("run", "shop.sql"),
 			a.help.example("run", "shop.sql", "--until caught-up"),
@@ -120,6 +122,7 @@ func (r *Runner) AddFlags(cmd *cobra.Command, logLevel string) {
 	NamesFlag(cmd, &r.refill, "refill", "first overwrite the external tables of these states with the store's rows")
 	cmd.Flags().StringArrayVar(&r.skips, "skip-record", nil,
 		"reject the record at SOURCE/TOPIC-PARTITION@OFFSET without processing it; can be repeated")
+	cmd.Flags().BoolVar(&r.newZones, "accept-zone-rules", false, "continue although the rules of a time zone have changed")
 	cmd.Flags().BoolVar(&r.yes, "yes", false, "let --fresh and --refill destroy rows that the store does not hold")
 	withVariables(cmd, func() {
 		r.listen.add(cmd)
@@ -142,7 +145,7 @@ func (r *Runner) Peer(worker string) *Runner {
 	return &Runner{
 		Worker: worker, peer: true, listen: listenFlags{api: "off"},
 		logLevel: r.logLevel, logFormat: r.logFormat, procs: r.procs, twice: r.twice,
-		fresh: r.fresh, refill: r.refill, skips: r.skips, yes: r.yes,
+		fresh: r.fresh, refill: r.refill, skips: r.skips, newZones: r.newZones, yes: r.yes,
 	}
 }
 
@@ -248,7 +251,7 @@ func (r *Runner) runOnce(
 		DataDir: t.Root, Logger: log, UntilCaughtUp: r.until != "", Procs: r.procs, CheckDeterminism: r.twice,
 		Fresh: r.fresh || r.startOver, Refill: r.refill, ApproveOverwrite: r.approveOverwrite, SkipRecords: r.skips,
 		Standby: r.standby, Worker: r.Worker, Revision: r.revision, Registerer: reg, Observer: obs,
-		Drain: r.drain, Grace: grace, LatestRevision: r.latest,
+		Drain: r.drain, Grace: grace, LatestRevision: r.latest, AcceptZoneRules: r.newZones,
 		AfterOpen: door.BeginReads, BeforeClose: door.EndReads,
 	})
 	started()

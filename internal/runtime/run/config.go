@@ -37,6 +37,7 @@ type Config struct {
 	Grace            time.Duration
 	exec.Delivery    // Deliver is always set
 	Skips            []exec.Skip
+	AcceptZoneRules  bool
 	Standby          bool
 	Worker, Revision string
 	AfterOpen        func()

@@ -271,7 +271,7 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 			snap, err = x.Open(ctx)
 		}
 		if err == nil {
-			t.zones = newZoneWatch(cfg.Plan, s.store.current, s.log)
+			t.zones = newZoneWatch(cfg.Plan, s.cfg.AcceptZoneRules, s.store.current, s.log)
 			err = t.zones.check(ctx)
 		}
 		if err == nil {

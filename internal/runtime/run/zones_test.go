@@ -12,7 +12,7 @@ import (
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
-func TestChangedZoneRulesAreReportedOnce(t *testing.T) {
+func TestAcceptedZoneRulesAreReportedOnce(t *testing.T) {
 	const zone = "Asia/Almaty"
 	must := func(err error) {
 		t.Helper()
@@ -26,7 +26,8 @@ func TestChangedZoneRulesAreReportedOnce(t *testing.T) {
 	var log strings.Builder
 	start := func() *zoneWatch {
 		p := &plan.Plan{Computation: plan.Computation{Exchanges: []*plan.Exchange{{Kind: &plan.Process{Changes: plan.Consolidated}}}}}
-		w := newZoneWatch(p, func() (*pebblestate.DB, error) { return db, nil }, hclog.New(&hclog.LoggerOptions{Output: &log}))
+		p.RetractsByZoneRules = true
+		w := newZoneWatch(p, true, func() (*pebblestate.DB, error) { return db, nil }, hclog.New(&hclog.LoggerOptions{Output: &log}))
 		must(w.check(t.Context()))
 		return w
 	}
@@ -46,6 +47,6 @@ func TestChangedZoneRulesAreReportedOnce(t *testing.T) {
 	start()
 	start()
 	if n := strings.Count(log.String(), "zone="+zone+" from_year=2024"); n != 1 {
-		t.Errorf("%d warnings, want 1: %s", n, &log)
+		t.Errorf("%d reports, want 1: %s", n, &log)
 	}
 }
