@@ -21,10 +21,16 @@ type Definitions struct {
 	// Views has the selected views and those that they need. Each follows those that it reads.
 	Views     []*SchemaView
 	Functions []*SchemaFunction
-	// Overrides has the statements of the user-defined casts and operators that have a function.
-	Overrides []string
+	// Overrides has the user-defined casts and operators that have a function.
+	Overrides []Override
 	// Roles has the owners of the views and of their SECURITY DEFINER functions, by OID.
 	Roles map[uint32]Role
+}
+
+// Override is a user-defined cast or operator.
+type Override struct {
+	Statement string
+	OfDomain  bool // it is an operator with a domain as an operand
 }
 
 // SchemaView is a plain or a materialized view.
@@ -93,7 +99,7 @@ func (s *Schema) readDefinitions(
 	}
 	var found struct {
 		Views, Functions []listedObject
-		Overrides        []string
+		Overrides        []Override
 	}
 	if err := json.Unmarshal([]byte(row[0]), &found); err != nil {
 		return nil, failure(op, err)

@@ -52,12 +52,13 @@ SELECT json_build_object(
     WHERE $views AND c.relkind IN ('v', 'm') AND c.oid $is_wanted_relation
       AND NOT EXISTS (SELECT FROM of_extensions e WHERE e.classid = c.tableoid AND e.objid = c.oid OFFSET 0)),
   'overrides', (
-    SELECT json_agg(statement ORDER BY statement) FROM (
-      SELECT tableoid, oid, format('CREATE CAST (%s AS %s) WITH FUNCTION %s',
+    SELECT json_agg(json_build_object('statement', statement, 'ofDomain', of_domain) ORDER BY statement) FROM (
+      SELECT tableoid, oid, false AS of_domain, format('CREATE CAST (%s AS %s) WITH FUNCTION %s',
         castsource::regtype, casttarget::regtype, castfunc::regprocedure) AS statement
       FROM pg_cast WHERE castfunc <> 0
       UNION ALL
-      SELECT tableoid, oid, format('CREATE OPERATOR %s.%s (%sRIGHTARG = %s, FUNCTION = %s)', oprnamespace::regnamespace,
+      SELECT tableoid, oid, EXISTS (SELECT FROM pg_type t WHERE t.oid IN (oprleft, oprright) AND t.typtype = 'd'),
+        format('CREATE OPERATOR %s.%s (%sRIGHTARG = %s, FUNCTION = %s)', oprnamespace::regnamespace,
         oprname, 'LEFTARG = ' || nullif(oprleft, 0)::regtype::text || ', ', oprright::regtype, oprcode)
       FROM pg_operator WHERE oprcode <> 0) overrides
     WHERE oid >= 16384

@@ -224,6 +224,7 @@ func (f *databaseFile) text(tables, active []*declaredTable, views []*declaredVi
 		f.exampleView(t, active)
 	}
 	f.writeAggregates(t)
+	f.writeDomainOperators(t)
 	return []byte(t.String())
 }
 

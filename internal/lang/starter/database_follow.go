@@ -288,5 +288,6 @@ func (f *databaseFile) statements(tables []*declaredTable, views []*declaredView
 	}
 	writeViews(t, views)
 	f.writeAggregates(t)
+	f.writeDomainOperators(t)
 	return t.String()
 }

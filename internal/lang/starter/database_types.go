@@ -106,16 +106,33 @@ func (y *types) declarable(oids []uint32) []uint32 {
 	return slices.DeleteFunc(slices.Clone(oids), func(oid uint32) bool { return !y.accepts(y.declarations([]uint32{oid})) })
 }
 
+// writeOverrides writes the casts and operators that are for a domain, or the others.
+func (f *databaseFile) writeOverrides(t *text, ofDomain bool, comment string) {
+	var statements []string
+	for _, o := range f.Schema.Overrides {
+		if o.OfDomain == ofDomain {
+			statements = append(statements, o.Statement)
+		}
+	}
+	if len(statements) > 0 {
+		t.line("\n-- %s", comment)
+		t.line("%s;", strings.Join(statements, ";\n"))
+	}
+}
+
+// writeDomainOperators follows the views. The database's catalog shows which of those use such an operator, whereas the
+// statement would refuse every view that applies the built-in one to the base type.
+func (f *databaseFile) writeDomainOperators(t *text) {
+	f.writeOverrides(t, true, "A function or a later view that may need one of these is refused, so that it gets no built-in operator.")
+}
+
 // prerequisites returns the statements of the needed types and functions.
 func (f *databaseFile) prerequisites(needs pgsource.Needs) string {
 	t := new(text)
 	if declared := f.types.declarations(needs.Types); declared != "" {
 		t.WriteString("\n" + declared)
 	}
-	if len(f.Schema.Overrides) > 0 {
-		t.line("\n-- A query that needs one of these is refused. Without them, it could get a built-in cast or operator.")
-		t.line("%s;", strings.Join(f.Schema.Overrides, ";\n"))
-	}
+	f.writeOverrides(t, false, "A query that needs one of these is refused. Without them, it could get a built-in cast or operator.")
 	functions := new(text)
 	for _, function := range f.Schema.Functions {
 		if function.Statement != "" && slices.Contains(needs.Functions, function.OID) && f.types.accepts(function.Statement) {

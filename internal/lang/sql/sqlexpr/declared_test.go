@@ -243,15 +243,30 @@ func TestCastOfAnInvalidHstore(t *testing.T) {
 	}
 }
 
-func TestOperatorsWhoseUsesCannotAllBeFoundAreReported(t *testing.T) {
-	for operator, warns := range map[string]bool{
-		"+ (leftarg = d, rightarg = d, function = f)":         true,
-		"< (leftarg = numeric, rightarg = int, function = f)": true,
-		"/ (leftarg = numeric, rightarg = int, function = f)": false,
+func TestOperatorsThatAnExpressionMayMeanAreRefused(t *testing.T) {
+	const (
+		ofDomain = "+ (leftarg = d, rightarg = d, function = f)"
+		less     = "< (leftarg = numeric, rightarg = bigint, function = f)"
+	)
+	for _, c := range []struct {
+		operator, expression string
+		refused              bool
+	}{
+		{ofDomain, "n::d + n::d", true},
+		{ofDomain, "n::d - n::d", false},
+		{ofDomain, "1.5 + 2.5", false},
+		{ofDomain + "; DROP OPERATOR + (d, d)", "n::d + n::d", false},
+		{ofDomain + "; DROP OPERATOR + (int, int)", "n::d + n::d", true},
+		{less, "1.5 < n", true},
+		{less, "1.5 < ANY (ARRAY[n])", true},
+		{less, "(1.5, 1) < (n, 2)", true},
+		{less, "n < 1.5", false},
+		{less, "n < 2", false},
+		{less, "1.5 < '2'", false},
 	} {
-		file := readView("CREATE DOMAIN d AS int; CREATE OPERATOR "+operator, "n")
-		if got := strings.Join(file.Warnings, "\n"); strings.Contains(got, "call f") != warns {
-			t.Errorf("%s: the warnings are %q", operator, got)
+		file := readView("CREATE DOMAIN d AS int; CREATE OPERATOR "+c.operator, c.expression)
+		if isRefused(t, file) != c.refused {
+			t.Errorf("%v: the mistakes are %v", c, file.Errors)
 		}
 	}
 }

@@ -26,6 +26,8 @@ type Overrides struct {
 type DeclaredOperator struct {
 	Name     relname.Name
 	Operands []sqlfunc.Type
+	// OfDomain says that an operand is a domain. Values have its base type, so the operator may apply to any of those.
+	OfDomain bool
 	Function Implementation
 	At       int // the offset of the statement
 }
@@ -150,7 +152,7 @@ func (b *Binder) checkOperator(name string, at int, args ...sqlfunc.Value) {
 			continue
 		}
 		types := sqlfunc.Types(args)
-		hidesBuiltin := b.precedesCatalog(o.Name.Schema) && o.ties(types)
+		hidesBuiltin := (o.OfDomain || b.precedesCatalog(o.Name.Schema)) && o.ties(types)
 		if !hidesBuiltin && !o.takes(types) {
 			continue
 		}
@@ -159,9 +161,17 @@ func (b *Binder) checkOperator(name string, at int, args ...sqlfunc.Value) {
 		}
 		b.Errorf(pgerror.FeatureNotSupported, at,
 			"call "+o.Function.String()+" instead, or remove that statement from the pipeline if the built-in operator is meant",
-			"this %s is declared with CREATE OPERATOR, which is not supported", name)
+			"this %s %s declared with CREATE OPERATOR, which is not supported", name, o.verb())
 		return
 	}
+}
+
+// verb says how certain it is that an expression uses the operator.
+func (o DeclaredOperator) verb() string {
+	if o.OfDomain {
+		return "may be the one that is"
+	}
+	return "is"
 }
 
 // isOfCatalog reports whether the operator at an offset is written with the schema pg_catalog.
@@ -203,7 +213,7 @@ func (b *Binder) operatorEqualsBuiltin(i int, args []sqlfunc.Value) bool {
 func (o DeclaredOperator) takes(args []sqlfunc.Type) bool {
 	// Applications declare comparisons with text for their drivers' parameters. For a literal, those change nothing.
 	if sqlfunc.IsComparison(o.Name.Name) {
-		return slices.EqualFunc(o.Operands, args, sqlfunc.Type.Is)
+		return slices.EqualFunc(o.Operands, args, sqlfunc.Type.Is) || sqlfunc.MayPreferComparison(o.Operands, args)
 	}
 	return sqlfunc.PrefersDeclared(o.Name.Name, o.Operands, args)
 }

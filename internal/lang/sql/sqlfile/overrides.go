@@ -8,7 +8,6 @@ import (
 	"github.com/sqlc-dev/oliphant/ast"
 
 	"github.com/tridentd/tridentd/internal/base/sqltype"
-	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/parse"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 )
@@ -62,30 +61,22 @@ func (r *reader) createOperator(s *ast.DefineStmt) {
 		options[n.GetDefElem().Defname] = n.GetDefElem().Arg
 	}
 	function := cmp.Or(options["function"], options["procedure"]).GetTypeName().GetNames()
-	o := sqlexpr.DeclaredOperator{
-		Name: r.newTypeName(s.Defnames), Operands: r.operandTypes(options["leftarg"], options["rightarg"]),
-		Function: r.implementation(function), At: r.at,
-	}
+	o := sqlexpr.DeclaredOperator{Name: r.newTypeName(s.Defnames), Function: r.implementation(function), At: r.at}
+	o.Operands, o.OfDomain = r.operandTypes(options["leftarg"], options["rightarg"])
 	r.overrides.Operators = append(r.overrides.Operators, o)
-	if o.Operands == nil || sqlfunc.IsComparison(o.Name.Name) { // the binder cannot recognize all uses of these
-		r.warnf("CREATE OPERATOR is not supported, and a query may get the built-in %s instead; call %s where it is meant",
-			o.Name.Name, o.Function)
-	}
 }
 
-// operandTypes resolves the types of an operator. It returns nil if one is a domain, because values have its base type.
-func (r *reader) operandTypes(names ...*ast.Node) (all []sqltype.Type) {
+// operandTypes resolves the types of an operator. A domain is replaced by its base type.
+func (r *reader) operandTypes(names ...*ast.Node) (all []sqltype.Type, hasDomain bool) {
 	for _, n := range names {
 		if n.GetTypeName() == nil { // a prefix operator has no left operand
 			continue
 		}
-		t, ok := r.binder.NewCastType(n.GetTypeName())
-		if !ok {
-			return nil
-		}
+		t, isPlain := r.binder.NewCastType(n.GetTypeName())
+		hasDomain = hasDomain || !isPlain
 		all = append(all, t.Type)
 	}
-	return all
+	return all, hasDomain
 }
 
 // dropOperators removes the operators that a statement drops, by their types or together with their function.
@@ -94,7 +85,8 @@ func (r *reader) dropOperators(s *ast.DropStmt) {
 		object := n.GetObjectWithArgs()
 		r.overrides.Operators = slices.DeleteFunc(r.overrides.Operators, func(o sqlexpr.DeclaredOperator) bool {
 			if s.RemoveType == ast.ObjectType_OBJECT_OPERATOR {
-				return o.Name == r.newTypeName(object.Objname) && slices.Equal(o.Operands, r.operandTypes(object.Objargs...))
+				operands, ofDomain := r.operandTypes(object.Objargs...)
+				return o.Name == r.newTypeName(object.Objname) && slices.Equal(o.Operands, operands) && o.OfDomain == ofDomain
 			}
 			return object != nil && s.Behavior == ast.DropBehavior_DROP_CASCADE && o.Function.String() == functionName(object)
 		})
