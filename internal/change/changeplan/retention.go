@@ -56,7 +56,8 @@ func (a *assessor) assessReopening() {
 	}
 }
 
-// loseReopened adds a loss for each sink that appends the closed windows of a stored state, which gets a new source.
+// loseReopened adds a loss for each sink that appends the closed windows of a stored state, which gets a new source, and
+// for each state that keeps what it has computed from them.
 func (a *assessor) loseReopened(was *plan.StateDefinition, source string) {
 	if !slices.ContainsFunc(a.streamsOf(was), a.Facts.HasRead) {
 		return
@@ -69,6 +70,11 @@ func (a *assessor) loseReopened(was *plan.StateDefinition, source string) {
 		for _, sink := range h.Sinks {
 			if slices.Contains(sinksOf(a.Was), sink) && a.appends(sink) {
 				a.loseResults(Loss{Subject: Subject{plandiff.Sink, sink}, What: Repeated, Text: text}, h.State)
+			}
+		}
+		for _, name := range h.States {
+			if name != h.State && a.Resolution.Keeps(name) && a.Was.State(a.Resolution.OldName(name)) != nil {
+				a.loseResults(Loss{Subject: a.subjectOf(name), What: Repeated, Text: text}, h.State)
 			}
 		}
 	}

@@ -411,6 +411,21 @@ func TestASourceThatCanReopenWindowsBeforeASinkThatAppendsIsALoss(t *testing.T) 
 	p.expect("the table", p.stored("SELECT total FROM hours"), "6")
 }
 
+func TestASourceThatCanReopenWindowsBeforeAStateIsALoss(t *testing.T) {
+	t.Parallel()
+	p := newProject(t, "p.yaml", ordersInYAML+"  hours: {from: orders, steps: [{window: {tumbling: 1h}}, {aggregate: {total: sum(amount)}}]}\n"+
+		"  overall: {from: hours, steps: [{aggregate: {total: sum(total)}}]}\n")
+	p.send("orders", order("ann", 1, "01", "09:00"), order("ann", 3, "01", "10:30"))
+	p.run()
+	p.edit("from: orders", "from: [orders, more]", "streams:\n", "  more: {file: {paths: ['more-*.jsonl']}, decode: json, "+
+		"types: {amount: int, at: timestamp}, time: {field: at, lateness: 1s}}\nstreams:\n")
+	p.send("more", order("bob", 5, "01", "09:30"), order("bob", 7, "01", "10:40"))
+	p.says(p.exits(exitUsage, "migrate", "--accept"), "state overall may get closed windows twice")
+	p.migrate(0, "--rebuild", "all")
+	p.run()
+	p.expect("the total", p.rows("SELECT total FROM overall"), "6")
+}
+
 func TestARefillKeepsExpiredWindowsWhenASourceIsAdded(t *testing.T) {
 	t.Parallel()
 	p := addingASource(t)
