@@ -174,16 +174,20 @@ func keylessSnapshotError(table string, e *Event) error {
 	return snapshotError(table, e.Origin, cause, remedy)
 }
 
-// checkReadAgain fails if a snapshot reads a stored row, and its events do not show which rows it lacks. It only warns of
-// an incremental one, which is partial, and of an event without a time, which may be a repetition.
+// checkReadAgain fails if a snapshot reads a stored row, and its events may not show which rows it lacks. It only warns of
+// an incremental one, which is partial, of an event without a time, which may be a repetition, and of a whole snapshot
+// with log positions, which deletes rows if it follows a change.
 func (o *rules) checkReadAgain(x *entry, e *Event) error {
 	switch {
 	case e.Op != debezium.OpSnapshot || !x.live:
 	case e.Snapshots == debezium.PartialSnapshots, !e.Incremental && !e.Unmarked && e.Position.IsInLog():
 	case e.Position.Time != 0 && e.Position.Time <= x.position.Time: // it is repeated, or has been overtaken
 	case e.Incremental && !x.snapshot && bytes.Equal(x.row, e.Row): // a first one runs concurrently with changes
-	case !e.Incremental && e.Position.Time != 0:
-		cause := errors.New("the event belongs to a new snapshot, and lacks the marks or the position that show which rows are gone")
+	case !e.Incremental && e.Position.IsInLog() && e.Position.Time != 0 && e.Snapshots == debezium.UnknownSnapshots:
+		cause := errors.New("the event belongs to a new snapshot, and lacks the marks that show where that ends")
+		return snapshotError(o.table, e.Origin, cause, remedySnapshots)
+	case !e.Incremental && !e.Position.IsInLog() && e.Position.Time != 0:
+		cause := errors.New("the event belongs to a new snapshot, and lacks the log position that shows which rows are gone")
 		remedy := phrase.Of("to continue with the rows that the snapshot lacks, %s; only the snapshots of a "+
 			"connector that keeps the whole source of each event can delete them", keepLacking)
 		return snapshotError(o.table, e.Origin, cause, remedy)
