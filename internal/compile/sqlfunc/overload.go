@@ -38,11 +38,16 @@ func PrefersDeclared(name string, params, args []Type) bool {
 // MayPreferComparison reports whether a declared comparison may fit its operands better than the built-in one, although
 // one of them needs a cast. A literal takes the type of the other operand, so it needs none.
 func MayPreferComparison(params, args []Type) bool {
-	if len(params) != 2 || len(args) != 2 || slices.Contains(args, Unknown) || args[0].Is(args[1]) {
+	if len(params) != 2 || len(args) != 2 || slices.Contains(args, Unknown) || comparesExactly(args[0], args[1]) {
 		return false
 	}
 	fits := len(accepting([]*function{{params: params}}, args)) > 0
 	return fits && !params[0].Is(params[1]) && (params[0].Is(args[0]) || params[1].Is(args[1]))
+}
+
+// comparesExactly reports whether PostgreSQL has a comparison of two types that needs no cast.
+func comparesExactly(a, b Type) bool {
+	return a.Is(b) || a.IsInt() && b.IsInt() || a.IsFloat() && b.IsFloat() || a.IsTime() && b.IsTime()
 }
 
 // Rivals reports whether a declared function with the given parameters fits the arguments of a call at least as well as

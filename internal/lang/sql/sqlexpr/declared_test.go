@@ -255,6 +255,7 @@ func TestOperatorsThatAnExpressionMayMeanAreRefused(t *testing.T) {
 		{ofDomain, "n::d + n::d", true},
 		{ofDomain, "n::d - n::d", false},
 		{ofDomain, "1.5 + 2.5", false},
+		{ofDomain, "n OPERATOR(pg_catalog.+) n", false},
 		{ofDomain + "; DROP OPERATOR + (d, d)", "n::d + n::d", false},
 		{ofDomain + "; DROP OPERATOR + (int, int)", "n::d + n::d", true},
 		{less, "1.5 < n", true},
@@ -262,6 +263,7 @@ func TestOperatorsThatAnExpressionMayMeanAreRefused(t *testing.T) {
 		{less, "(1.5, 1) < (n, 2)", true},
 		{less, "n < 1.5", false},
 		{less, "n < 2", false},
+		{less, "n < 2::bigint", false},
 		{less, "1.5 < '2'", false},
 	} {
 		file := readView("CREATE DOMAIN d AS int; CREATE OPERATOR "+c.operator, c.expression)

@@ -159,19 +159,20 @@ func (b *Binder) checkOperator(name string, at int, args ...sqlfunc.Value) {
 		if b.operatorEqualsBuiltin(i, args) {
 			continue
 		}
-		b.Errorf(pgerror.FeatureNotSupported, at,
-			"call "+o.Function.String()+" instead, or remove that statement from the pipeline if the built-in operator is meant",
-			"this %s %s declared with CREATE OPERATOR, which is not supported", name, o.verb())
+		b.refuseOperator(o, at)
 		return
 	}
 }
 
-// verb says how certain it is that an expression uses the operator.
-func (o DeclaredOperator) verb() string {
-	if o.OfDomain {
-		return "may be the one that is"
+func (b *Binder) refuseOperator(o DeclaredOperator, at int) {
+	hint := "call " + o.Function.String() + " instead, or remove that statement from the pipeline if the built-in operator is meant"
+	if !o.OfDomain {
+		b.Errorf(pgerror.FeatureNotSupported, at, hint, "this %s is declared with CREATE OPERATOR, which is not supported", o.Name.Name)
+		return
 	}
-	return "is"
+	hint += "; OPERATOR(pg_catalog." + o.Name.Name + ") also selects that"
+	b.Errorf(pgerror.FeatureNotSupported, at, hint,
+		"this %s may be the one that CREATE OPERATOR declares for a domain, which is not supported", o.Name.Name)
 }
 
 // isOfCatalog reports whether the operator at an offset is written with the schema pg_catalog.
