@@ -240,7 +240,7 @@ func (d *Declaration) headerOf(in fileInput, samples []file.Sample) []string {
 			header = append(header, name) // another column has the trimmed name
 		}
 	}
-	// An unnamed column at the end is usually a separator that ends each line. The run warns if it has values.
+	// An unnamed column at the end is usually a separator that ends each line. The run stops if a sink would lose its values.
 	if i := slices.Index(header, ""); i >= 0 && i < len(header)-1 && len(header) == len(all) {
 		d.Notes = append(d.Notes, d.speller.Sprintf("%s: column %d has no name; to read it, %s as %s",
 			in.what, i+1, phrase.ByLanguage{YAML: "declare it under types", SQL: "declare it"}, csvscan.Name("", i)))

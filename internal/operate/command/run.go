@@ -212,6 +212,7 @@ func (r *Runner) Run(ctx context.Context, t *datadir.Target, s *Stopper, stderr 
 		r.startOver = false
 		r.fresh = false
 		r.refill = nil
+		r.newZones = false
 	}
 }
 
