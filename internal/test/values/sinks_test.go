@@ -300,12 +300,12 @@ func TestDocumentsAsKeysInRedis(t *testing.T) {
 	expectText(t, out.String(), "updating, keyed by (d)")
 }
 
-func TestAppendedDocumentsKeepTheirFieldsInRedis(t *testing.T) {
+func TestTheContentOfAnAppendedDocumentIsItsFieldInRedis(t *testing.T) {
 	t.Parallel()
 	p, addr, hash := newProject(t), testenv.Redis(t).Addr, testenv.Unique("documents")
 	p.write("in.jsonl", `{"d":{"id":"123"}}`+"\n")
 	p.run(0, fromJSON("src (d jsonb)")+fmt.Sprintf(`CREATE TABLE s WITH (connector = 'redis', url = 'redis://%s', hash = '%s', key = 'id')
-		AS SELECT d -> 'id' AS id, 1 AS n FROM src`, addr, hash))
+		AS SELECT d -> 'id' #>> '{}' AS id, 1 AS n FROM src`, addr, hash))
 	client := redis.NewClient(&redis.Options{Addr: addr})
 	defer client.Close()
 	if fields, err := client.HKeys(t.Context(), hash).Result(); err != nil || !slices.Equal(fields, []string{"123"}) {

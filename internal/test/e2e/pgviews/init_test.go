@@ -198,7 +198,7 @@ func TestPostgresInitBringsViews(t *testing.T) {
 		"view searched: the generated column words", "view above: it reads the view sampled",
 		"view stamped is computed on read", "view labeled: it uses the function of CREATE CAST",
 		"view squared: it uses the operator public.+(public.factor,public.factor)",
-		"view labeled_in_body: in function label_of (line 45): this conversion uses the function of CREATE CAST")
+		"view labeled_in_body: in function label_of (line 44): this conversion uses the function of CREATE CAST")
 	r.Tells(text, "\nSET connections.postgres.store = 'used';", "\nCREATE MATERIALIZED VIEW sized",
 		"\n-- CREATE MATERIALIZED VIEW above", "\n-- CREATE INDEX by_time")
 	r.Lacks(text, "unread", "unneeded", "totals", "END LOOP")

@@ -92,6 +92,7 @@ func TestPostgresRefusesToReloadAViewThatWouldDiffer(t *testing.T) {
 	r.Declare("", []string{visitsTable}, "ids", "SELECT id FROM visits")
 	r.CatchesUp()
 	r.Start()
+	r.SQL("INSERT INTO visits VALUES (2, '2026-07-02 23:30+00', 'Ann')") // only the running pipeline can show it
 	r.Follows()
 	r.AddView("days", viewsOfVisits[1])
 	r.FailsWith(batch.CodePlanChanged, "reload").Says("view days", "SET timezone = 'Europe/London'")
