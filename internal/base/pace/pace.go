@@ -15,6 +15,10 @@ import (
 // attention is how long after a read another one is expected.
 const attention = time.Second
 
+func clock() time.Time {
+	return time.Now() // clock: only the choice of ranges depends on it, and the ledger records those
+}
+
 // Config sets the times between batches.
 type Config struct {
 	// Period is the time between the batches of a steady stream that nobody reads, and the longest rest of a source.
@@ -87,7 +91,7 @@ func (p *Pacer) End() {
 func (p *Pacer) Step(arrived, busy bool) Verdict {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	now := time.Now()
+	now := clock()
 	if arrived && !p.pending {
 		p.pending = true
 		p.admitAt = now.Add(p.spacer.arrived(now, busy))
@@ -122,7 +126,7 @@ func (p *Pacer) fetchBy() time.Time { return p.lastAt.Add(p.interval - p.rhythm.
 func (p *Pacer) Started(records int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	now := time.Now()
+	now := clock()
 	r := &p.rhythm
 	p.spacer.started(now, records)
 	p.frequent++
@@ -188,7 +192,7 @@ func (p *Pacer) NoteRead() {
 }
 
 func (p *Pacer) noteRead() {
-	p.readUntil = time.Now().Add(attention)
+	p.readUntil = clock().Add(attention)
 	if p.interval == 0 {
 		p.stopRhythm()
 	}
