@@ -8,20 +8,21 @@ import (
 )
 
 // SinksAwaitWatermarks reports whether all output of the sinks waits for a watermark.
-func (g *Graph) SinksAwaitWatermarks() bool { return !slices.ContainsFunc(g.Sources, writesAtOnce) }
-
-// writesAtOnce reports whether a row of a stage can reach a sink in the batch that has it. s may be nil.
-func writesAtOnce(s *Stage) bool {
-	if s == nil {
-		return false
-	}
-	for step := range s.All() {
-		_, writes := step.Node.(*rel.Write)
-		if writes || step.To != nil && !step.To.awaitsWatermark() && writesAtOnce(step.To.Next) {
-			return true
+func (g *Graph) SinksAwaitWatermarks() bool {
+	reached := slices.Clone(g.Sources) // the stages that a record can reach in its own batch
+	isReached := map[*Stage]bool{}
+	for i := 0; i < len(reached); i++ {
+		for step := range reached[i].All() {
+			if _, writes := step.Node.(*rel.Write); writes {
+				return false
+			}
+			if x := step.To; x != nil && x.Next != nil && !isReached[x.Next] && !x.awaitsWatermark() {
+				isReached[x.Next] = true
+				reached = append(reached, x.Next)
+			}
 		}
 	}
-	return false
+	return true
 }
 
 // awaitsWatermark reports whether only a watermark releases the operator's results.
