@@ -54,8 +54,9 @@ func (b *Binder) canDelete(n rel.Node, to *decl.Sink) bool {
 		return b.canDelete(n.Own().From, to)
 	case rel.Operator:
 		return b.operatorDeletes(n, to)
+	default:
+		return true
 	}
-	return true
 }
 
 // keyDecides reports whether the columns belong to the key of a node's rows, so that a test of them has the same result for

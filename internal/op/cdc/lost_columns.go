@@ -240,7 +240,7 @@ type columnWatch struct {
 
 // Key implements plan.Operator. It notes which columns the batch's events have before it looks at those that they
 // lack, so the order of the partitions does not matter.
-func (o *columnWatch) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ []byte, keep bool, _ error) {
+func (o *columnWatch) Key(_ *plan.KeyContext, _, old []byte, deltas [][]byte) (_ []byte, keep bool, _ error) {
 	earliest := map[serverColumn]sighting{}
 	for r := enc.NewReader(old); len(r.Rest()) > 0; {
 		column, at := r.String(), readSighting(r)

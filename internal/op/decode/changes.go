@@ -27,7 +27,7 @@ type Changes struct {
 	Taken  []int32          // the rows that have been decoded; the caller appends to it
 }
 
-func newChanges(f *catalog.Format, fields []catalog.Target, mem *vec.Arena, task *Task) *Changes {
+func newChanges(f *catalog.Format, fields []catalog.Target, mem *vec.Arena) *Changes {
 	d := &Changes{conformer: NewConformer(fields)}
 	var wanted []debezium.Column
 	for _, t := range fields {

@@ -49,11 +49,11 @@ func New(f *catalog.Format, fields []catalog.Target, mem *vec.Arena, task *Task)
 		field.Column.TimeFormat = f.TimeFormat(field.Name)
 	}
 	if f.Changes != nil {
-		return newChanges(f, fields, mem, task)
+		return newChanges(f, fields, mem)
 	}
 	switch f.Encoding {
 	case catalog.JSON:
-		return newJSONDecoder(fields, mem, task)
+		return newJSONDecoder(fields, mem)
 	case catalog.CSV:
 		return newCSVDecoder(f, fields, mem, task)
 	case catalog.String, catalog.Bytes:

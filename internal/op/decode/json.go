@@ -68,7 +68,7 @@ type flatMember struct {
 	jsonColumn
 }
 
-func newJSONDecoder(fields []catalog.Target, mem *vec.Arena, task *Task) *jsonDecoder {
+func newJSONDecoder(fields []catalog.Target, mem *vec.Arena) *jsonDecoder {
 	d := &jsonDecoder{mem: jsonMemory{Arena: mem}}
 	for _, f := range fields {
 		column := jsonColumn{f.Column, newSQLReader(f, mem)}

@@ -2,6 +2,7 @@ package dedup
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -101,7 +102,7 @@ func ReadLast(nulls plan.NullKeys, key, emitted []byte) (identity, row []byte) {
 	serial, n := binary.Uvarint(emitted)
 	identity = key
 	if serial > 0 {
-		identity = value.AppendKeyInt(key[:len(key):len(key)], int64(serial))
+		identity = value.AppendKeyInt(slices.Clip(key), int64(serial))
 	}
 	if n < len(emitted) {
 		row = emitted[n:]

@@ -65,7 +65,7 @@ func (c *Targets) latestClock(st *plan.State, batchTime time.Time, marks []txsta
 	if st.Clock == plan.ClockBatch {
 		return batchTime.UnixNano()
 	}
-	var latest int64 = txstate.NoTime
+	latest := txstate.NoTime
 	for _, mark := range marks {
 		if slices.ContainsFunc(st.TimeSources, func(i int) bool { return c.cfg.Plan.Sources[i].ID == mark.Source }) {
 			latest = max(latest, mark.Time)

@@ -452,8 +452,8 @@ func (b *binder) table(t *Relation, alias string) relation {
 }
 
 // sourceRequires reports whether the source rejects a record that has no value in a column.
-func (t *Relation) sourceRequires(c Column) bool {
-	return c.Name == t.Time && !t.Changes() || slices.Contains(t.Key, c.Name)
+func (r *Relation) sourceRequires(c Column) bool {
+	return c.Name == r.Time && !r.Changes() || slices.Contains(r.Key, c.Name)
 }
 
 // Checked is like Converted, but also fails for a null in a column that is NOT NULL.
