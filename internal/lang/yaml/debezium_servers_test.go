@@ -123,7 +123,11 @@ func TestWarningsOfServersAndSnapshots(t *testing.T) {
 		"with none of the stored keys":         {append(first[:2:2], readOn("east", 7, "last", 90, 9)), lacks},
 		"a snapshot after nothing but changes": {[]string{insert, readOn("east", 7, "last", 90, 9)}, lacks},
 		"a second snapshot without marks":      {append(first[:2:2], eventAt("r", 1, "read", onServer("east", 90, 9))), "lacks the marks"},
-		"one key on two servers":               {[]string{insert, eventAt("c", 3, "w", onServer("west", 5, 4))}, shared},
+		"a second snapshot without log positions": {
+			[]string{eventAt("r", 1, "read", `"table":"documents","ts_ms":1`), eventAt("r", 1, "read", `"table":"documents","ts_ms":9`)},
+			"lacks the log position",
+		},
+		"one key on two servers": {[]string{insert, eventAt("c", 3, "w", onServer("west", 5, 4))}, shared},
 		"one key in two databases with one name and topic": {
 			[]string{insert, eventAt("c", 3, "w", strings.Replace(onServer("east", 5, 4), "shop", "shop2", 1))}, shared,
 		},
