@@ -12,8 +12,8 @@ import (
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
-// TestBench runs the command on few records: every program must count right, and every scenario say what it measured.
-func TestBench(t *testing.T) {
+// runBench builds and runs the command, and returns its report.
+func runBench(t *testing.T, args ...string) Report {
 	root, err := testenv.Root()
 	if err != nil {
 		t.Fatal(err)
@@ -24,15 +24,7 @@ func TestBench(t *testing.T) {
 	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", bin, ".").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	args := []string{
-		"-root", root, "-n", "20000", "-rounds", "1", "-keys", "5000", "-seconds", "2", "-rate", "20000", "-json", report,
-		"drain", "keys", "operators", "replay", "live", "latency", "restart",
-	}
-	wantRows, wantGoals := map[string]int{"drain": 3, "keys": 2, "operators": 4, "replay": 4}, 20
-	if testenv.Full() { // this scenario compiles the engine a second time
-		args, wantRows["digests"], wantGoals = append(args, "digests"), 2, wantGoals+1
-	}
-	cmd := exec.CommandContext(t.Context(), bin, args...)
+	cmd := exec.CommandContext(t.Context(), bin, append([]string{"-root", root, "-json", report}, args...)...)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
@@ -44,6 +36,20 @@ func TestBench(t *testing.T) {
 	if err := json.Unmarshal(b, &r); err != nil {
 		t.Fatal(err)
 	}
+	return r
+}
+
+// TestBench runs the command on few records: every program must count right, and every scenario say what it measured.
+func TestBench(t *testing.T) {
+	args := []string{
+		"-n", "20000", "-rounds", "1", "-keys", "5000", "-seconds", "2", "-rate", "20000",
+		"drain", "keys", "operators", "replay", "live", "latency", "restart",
+	}
+	wantRows, wantGoals := map[string]int{"drain": 3, "keys": 2, "operators": 4, "replay": 4}, 20
+	if testenv.Full() { // this scenario compiles the engine a second time
+		args, wantRows["digests"], wantGoals = append(args, "digests"), 2, wantGoals+1
+	}
+	r := runBench(t, args...)
 	rows := map[string]int{}
 	for _, row := range r.Rows {
 		rows[row.Scenario]++
@@ -73,5 +79,23 @@ func TestBench(t *testing.T) {
 	}
 	if len(r.Goals) != wantGoals {
 		t.Errorf("%d goals, want %d: %+v", len(r.Goals), wantGoals, r.Goals)
+	}
+}
+
+// The command fails unless a window and a view have the model's rows after live input.
+func TestLiveEverydayJobs(t *testing.T) {
+	r := runBench(t, "-jobs", "hop,view", "-rates", "200", "-rounds", "1", "-seconds", "1", "-warm-up", "0s",
+		"-probe", "1ms", "everyday-live")
+	figures := map[string]float64{}
+	for _, f := range r.Figures {
+		figures[f.Scenario+": "+f.Name] = f.Value
+	}
+	for _, name := range []string{
+		"hop at 200/s: rows of the result", "view at 200/s: rows of the result",
+		"view at 200/s: this build: median delay of read_after",
+	} {
+		if figures["everyday-live: "+name] <= 0 {
+			t.Errorf("the figure %q is missing: %v", name, figures)
+		}
 	}
 }

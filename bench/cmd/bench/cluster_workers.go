@@ -22,6 +22,7 @@ type crew struct {
 	*bench
 	name, dir string // of the pipeline
 	binary    string
+	token     string
 	workers   []*child
 	clients   []*api.Client
 	master    int
@@ -47,16 +48,24 @@ func (c *crew) launch(ctx context.Context, label, pipeline string, workers int, 
 		pipeline += fmt.Sprintf("connections: {kafka: {brokers: [%q]}}\ncluster: {slots: %d}\n",
 			c.kafka.address, clusterSlots)
 	}
-	token, tokenFile := rand.Text(), filepath.Join(c.dir, "token")
-	if err := errors.Join(os.WriteFile(c.file(), []byte(pipeline), 0o644),
-		os.WriteFile(tokenFile, []byte(token), 0o600)); err != nil {
+	if err := os.WriteFile(c.file(), []byte(pipeline), 0o644); err != nil {
+		return err
+	}
+	return c.launchWith(ctx, label, workers, env, c.file())
+}
+
+// launchWith is launch for a pipeline that the arguments of the command run define.
+func (c *crew) launchWith(ctx context.Context, label string, workers int, env []string, runArgs ...string) error {
+	c.token = rand.Text()
+	tokenFile := filepath.Join(c.dir, "token")
+	if err := os.WriteFile(tokenFile, []byte(c.token), 0o600); err != nil {
 		return err
 	}
 	for i := range workers {
 		args := slices.Concat([]string{"env", "-u", "GOGC", "-u", "GOMEMLIMIT"}, env, []string{
-			c.binary, "run", c.file(), "--data", c.data(i), "--listen", "127.0.0.1:0",
+			c.binary, "run", "--data", c.data(i), "--listen", "127.0.0.1:0",
 			"--pprof", "--token-file", tokenFile,
-		})
+		}, runArgs)
 		w, err := c.start(ctx, c.data(i)+".log", args...)
 		if err != nil {
 			return err
@@ -77,7 +86,7 @@ func (c *crew) launch(ctx context.Context, label, pipeline string, workers int, 
 		file := filepath.Join(c.profiles, fmt.Sprintf("cluster-%s-%d-of-%d-%s.pprof", label, i+1, workers,
 			cmp.Or(st.Role, "alone")))
 		c.profiling.Go(func() {
-			if err := saveProfile(ctx, st.Listen, token, file); err != nil {
+			if err := saveProfile(ctx, st.Listen, c.token, file); err != nil {
 				c.say("%s: %v", file, err)
 			}
 		})

@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/tridentd/tridentd/bench/internal/everyday"
@@ -17,37 +18,55 @@ type everydayFlags struct {
 	jobs      string
 	perSecond int64
 	limits    everyday.Limits
+	olderGo   string
+	live      liveFlags
 }
 
 func (f *everydayFlags) register(fs *flag.FlagSet) {
 	fs.StringVar(&f.jobs, "jobs", "",
-		"everyday*: the jobs to run, such as hourly,unpaid (default: all; everyday-backlog: hourly)")
+		"everyday*: the jobs to run, such as hourly,unpaid (default: see bench/everyday/README.md)")
 	fs.Int64Var(&f.perSecond, "per-second", everyday.Standard().PerSecond,
 		"everyday*: orders in a second of event time")
 	fs.Int64Var(&f.limits.Batch, "batch", 0,
 		"everyday*: the most records of a topic in a batch of tridentd (default: adaptive)")
 	fs.Int64Var(&f.limits.MemoryMiB, "memory", 0, "everyday*: tridentd's memory limit in MiB (default: its own)")
+	fs.DurationVar(&f.limits.Interval, "interval", 0,
+		"everyday*: tridentd's batch.interval (default: none); everyday-live-flink: also Flink's (default: 1s)")
+	fs.StringVar(&f.olderGo, "older-go", "", "everyday*: an older build of bench/everyday/hourly to compare with")
+	f.live.register(fs)
 }
+
+// prepareEveryday checks the flags, builds the programs and starts the broker.
+func (b *bench) prepareEveryday(ctx context.Context) error {
+	f := b.everyday
+	if f.perSecond < 1 || f.limits.Batch < 0 || f.limits.MemoryMiB < 0 || f.limits.Interval < 0 {
+		return errors.New("-per-second must be at least 1, and -batch, -memory and -interval must not be negative")
+	}
+	if err := b.compile(ctx, "everyday/gen", b.bin("gen")); err != nil {
+		return err
+	}
+	return b.prepareCluster(ctx)
+}
+
+// drainedJobs are the jobs that run on a backlog by default.
+const drainedJobs = "route,enrich,hourly,hourly-go,unpaid,sessions,buyers,velocity,hop"
 
 // everydayScenario is a way to run the jobs of bench/everyday.
 type everydayScenario struct {
 	name        string
-	defaultJobs string // empty for all
-	afterLive   bool   // half of the orders come first, in small batches, and are not measured
+	defaultJobs string
+	afterLive   bool // half of the orders come first, in small batches, and are not measured
 	withFlink   bool
 }
 
 var (
-	everydayPlain   = everydayScenario{name: "everyday"}
+	everydayPlain   = everydayScenario{name: "everyday", defaultJobs: drainedJobs}
 	everydayBacklog = everydayScenario{name: "everyday-backlog", defaultJobs: "hourly", afterLive: true}
-	everydayFlink   = everydayScenario{name: "everyday-flink", withFlink: true}
+	everydayFlink   = everydayScenario{name: "everyday-flink", defaultJobs: drainedJobs, withFlink: true}
 )
 
-// everydayJobs returns the jobs in a list such as "hourly,unpaid". An empty list means all jobs.
+// everydayJobs returns the jobs in a list such as "hourly,unpaid".
 func everydayJobs(list string) ([]everyday.Job, error) {
-	if list == "" {
-		return everyday.Jobs, nil
-	}
 	var jobs []everyday.Job
 	for name := range strings.SplitSeq(list, ",") {
 		job, err := everyday.Find(name)
@@ -61,21 +80,17 @@ func everydayJobs(list string) ([]everyday.Job, error) {
 
 // run measures each job. A failure does not stop the other jobs.
 func (s everydayScenario) run(ctx context.Context, b *bench) (failed error) {
-	f := b.everyday
-	if f.perSecond < 1 || f.limits.Batch < 0 || f.limits.MemoryMiB < 0 {
-		return errors.New("-per-second must be at least 1, and -batch and -memory must not be negative")
-	}
 	if s.afterLive && b.records < 2 {
 		return errors.New("-n must be at least 2")
 	}
-	jobs, err := everydayJobs(cmp.Or(f.jobs, s.defaultJobs))
+	jobs, err := everydayJobs(cmp.Or(b.everyday.jobs, s.defaultJobs))
 	if err != nil {
 		return err
 	}
-	if err := b.compile(ctx, "everyday/gen", b.bin("gen")); err != nil {
-		return err
+	if slices.ContainsFunc(jobs, func(j everyday.Job) bool { return j.IsView }) {
+		return fmt.Errorf("-jobs: a view runs only in %s", everydayLive.name)
 	}
-	if err := b.prepareCluster(ctx); err != nil {
+	if err := b.prepareEveryday(ctx); err != nil {
 		return err
 	}
 	for _, job := range jobs {
@@ -96,16 +111,20 @@ type entrant struct {
 }
 
 // entrants returns the engines for a job. This build is the first.
-func (s everydayScenario) entrants(ctx context.Context, b *bench, job everyday.Job) ([]entrant, error) {
+func (b *bench) entrants(ctx context.Context, job everyday.Job, withFlink bool) ([]entrant, error) {
 	names, binaries := b.builds()
-	if job.InGo {
-		return []entrant{{names[0], b.bin("hourly")}}, b.compile(ctx, "everyday/hourly", b.bin("hourly"))
-	}
 	var all []entrant
+	if job.InGo {
+		all = append(all, entrant{names[0], b.bin("hourly")})
+		if b.everyday.olderGo != "" {
+			all = append(all, entrant{"the older build", b.everyday.olderGo})
+		}
+		return all, b.compile(ctx, "everyday/hourly", b.bin("hourly"))
+	}
 	for i, name := range names {
 		all = append(all, entrant{name, binaries[i]})
 	}
-	if s.withFlink {
+	if withFlink && !job.IsView {
 		all = append(all, entrant{name: engineFlink})
 	}
 	return all, nil
@@ -115,7 +134,7 @@ func (s everydayScenario) entrants(ctx context.Context, b *bench, job everyday.J
 func (s everydayScenario) compare(ctx context.Context, b *bench, job everyday.Job) error {
 	scenario := s.name + ": " + job.Name
 	b.say("\n%s", scenario)
-	entrants, err := s.entrants(ctx, b, job)
+	entrants, err := b.entrants(ctx, job, s.withFlink)
 	if err != nil {
 		return err
 	}
@@ -127,9 +146,6 @@ func (s everydayScenario) compare(ctx context.Context, b *bench, job everyday.Jo
 	}
 	if t.want, err = b.modelled(ctx, job, t.input); err != nil {
 		return err
-	}
-	if t.want.Rows == 0 {
-		b.say("the job has no rows for so few orders, so the check shows little")
 	}
 	err = b.byTurns(ctx, len(entrants), func(i, round int) error {
 		c := entrants[i]
@@ -143,17 +159,22 @@ func (s everydayScenario) compare(ctx context.Context, b *bench, job everyday.Jo
 		b.keep(r)
 		return nil
 	})
+	b.compareCPU(scenario, entrants)
+	b.figure(scenario, "rows of the result", float64(t.want.Rows), "rows")
+	return err
+}
+
+// compareCPU adds the rows of a scenario to the report, and the ratios of the first entrant's CPU time to the others'.
+func (b *bench) compareCPU(scenario string, entrants []entrant) {
 	var programs []*program
 	for _, c := range entrants {
 		programs = append(programs, &program{name: c.name})
 	}
 	for _, row := range b.finish(scenario, programs) {
 		if row.Program != entrants[0].name && row.CPURatio > 0 {
-			b.figure(scenario, "CPU of this build against "+row.Program, 1/row.CPURatio, "times")
+			b.figure(scenario, "CPU of "+entrants[0].name+" against "+row.Program, 1/row.CPURatio, "times")
 		}
 	}
-	b.figure(scenario, "rows of the result", float64(t.want.Rows), "rows")
-	return err
 }
 
 // trial makes the runs of one job on one input.

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 
 	"github.com/tridentd/tridentd/bench/internal/everyday"
 )
@@ -32,7 +33,11 @@ func (t *trial) inTridentd(ctx context.Context, used *NexmarkRun, binary, work, 
 	if err := t.waitQuiet(ctx); err != nil {
 		return err
 	}
-	return t.timed(used, func() error { return t.catchUp(ctx, used, p, "--drain") })
+	var flags []string
+	if t.input.Watermark == 0 {
+		flags = []string{"--drain"}
+	}
+	return t.timed(used, func() error { return t.catchUp(ctx, used, p, flags...) })
 }
 
 // runLive sends the live input, processes it in small batches, and then sends the backlog.
@@ -56,29 +61,35 @@ type everydayProcess struct {
 	limits         everyday.Limits
 }
 
+// define returns the arguments of the command run, and the variables, that make a process run the job. The pipeline is
+// named after its output, so each run has its own consumer group.
+func (t *trial) define(p everydayProcess) (args, env []string, err error) {
+	env = []string{"KAFKA_BROKERS=" + t.kafka.address, "TOPICS=" + p.prefix, "OUTPUT=" + p.output}
+	if t.job.InGo {
+		env = append(env, fmt.Sprint("MAX_RECORDS=", p.limits.MaxRecords()))
+		env = append(env, fmt.Sprint("INTERVAL_MS=", p.limits.Interval.Milliseconds()))
+		env = append(env, fmt.Sprint("MEMORY_MIB=", p.limits.MemoryMiB))
+		return nil, env, nil
+	}
+	sql, err := t.job.SQL(p.limits)
+	if err != nil {
+		return nil, nil, err
+	}
+	file := filepath.Join(p.work, p.output+".sql")
+	return []string{file}, env, os.WriteFile(file, sql, 0o644)
+}
+
 // catchUp runs a process until it has read its topics, and records what it used.
 func (t *trial) catchUp(ctx context.Context, used *NexmarkRun, p everydayProcess, flags ...string) error {
 	args := []string{"run", "--until", "caught-up", "--listen", "off", "--data", filepath.Join(p.work, "store")}
-	env := append(defaultGC(), "KAFKA_BROKERS="+t.kafka.address, "TOPICS="+p.prefix, "OUTPUT="+p.output)
-	if t.job.InGo {
-		env = append(env, fmt.Sprint("MAX_RECORDS=", p.limits.MaxRecords()))
-		env = append(env, fmt.Sprint("MEMORY_MIB=", p.limits.MemoryMiB))
-	} else {
-		sql, err := t.job.SQL(p.limits)
-		if err != nil {
-			return err
-		}
-		// The file names the pipeline, so each run has its own consumer group.
-		file := filepath.Join(p.work, p.output+".sql")
-		if err := os.WriteFile(file, sql, 0o644); err != nil {
-			return err
-		}
-		args = append(args, file)
+	file, env, err := t.define(p)
+	if err != nil {
+		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, runLimit)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, p.binary, append(args, flags...)...)
-	cmd.Env = env
+	cmd := exec.CommandContext(ctx, p.binary, slices.Concat(args, file, flags)...)
+	cmd.Env = append(defaultGC(), env...)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("%w\n%s", errors.Join(err, ctx.Err()), out[max(len(out)-4000, 0):])
 	}
@@ -115,7 +126,7 @@ func (t *trial) runInFlink(ctx context.Context, used *NexmarkRun, in everyday.In
 	if err != nil {
 		return err
 	}
-	statements, err := t.job.FlinkSQL(t.kafka.address, prefix, output)
+	statements, err := t.job.FlinkSQL(t.kafka.address, prefix, output, everyday.Backlog)
 	if err != nil {
 		return err
 	}

@@ -18,6 +18,7 @@ func (b *bench) gen(ctx context.Context, in everyday.Input, flags ...string) (st
 		fmt.Sprint("-n=", in.Orders),
 		fmt.Sprint("-from=", in.From),
 		fmt.Sprint("-per-second=", in.PerSecond),
+		fmt.Sprint("-watermark=", int64(in.Watermark)),
 	}
 	return outputIn(ctx, b.dir, append(args, flags...)...)
 }
@@ -41,7 +42,7 @@ func (b *bench) sendOrders(ctx context.Context, in everyday.Input, prefix string
 
 // orderTopics returns the prefix of the topics with an input, and fills them unless that has been done.
 func (b *bench) orderTopics(ctx context.Context, in everyday.Input) (string, error) {
-	prefix := fmt.Sprintf("everyday-%d-%d-", in.Orders, in.PerSecond)
+	prefix := fmt.Sprintf("everyday-%d-%d-%d-", in.Orders, in.PerSecond, int64(in.Watermark))
 	marker := filepath.Join(b.kafka.dir, prefix+"loaded")
 	if _, err := os.Stat(marker); err == nil {
 		return prefix, nil

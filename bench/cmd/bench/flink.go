@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -18,7 +19,7 @@ type flinkJVM struct {
 }
 
 // startFlink starts the JVM unless it is running.
-func (b *bench) startFlink(ctx context.Context) error {
+func (b *bench) startFlink(ctx context.Context, options ...string) error {
 	if b.jvm != nil {
 		return nil
 	}
@@ -32,7 +33,7 @@ func (b *bench) startFlink(ctx context.Context) error {
 	}
 	defer stdin.Close() //nolint:errcheck // the process has its own descriptor
 	// The parallel collector needs less CPU than G1.
-	args := append(b.java("-XX:+UseParallelGC", "-Xms"+b.heap), "-cp", classes, "Peer")
+	args := slices.Concat(b.java("-XX:+UseParallelGC", "-Xms"+b.heap), options, []string{"-cp", classes, "Peer"})
 	c, err := startChild(ctx, stdin, filepath.Join(b.dir, "flink.log"), args...)
 	if err != nil {
 		return errors.Join(err, jobs.Close())

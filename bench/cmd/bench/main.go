@@ -76,12 +76,12 @@ func run(ctx context.Context) (err error) {
 	fs.Usage = func() { usageText(fs) }
 	fs.Int64Var(&b.records, "n", 4_000_000, "records to drain; postgres-load: rows; everyday*: orders")
 	fs.IntVar(&b.rounds, "rounds", 5, "how often each program runs; a Nexmark query runs once")
-	fs.IntVar(&b.seconds, "seconds", 30, "duration of live, and of each round of latency, cluster-idle and postgres-idle")
+	fs.IntVar(&b.seconds, "seconds", 30, "duration of live, and of each round of latency, cluster-idle, postgres-idle and everyday-live*")
 	fs.IntVar(&b.rate, "rate", 1_000_000, "live: records a second")
 	fs.Int64Var(&b.keys, "keys", 10_000_000, "keys, restart, failover, cluster-edit, cluster-fill, cluster-restore: how many distinct keys there are; as many records are drained")
 	fs.Int64Var(&b.limitMiB, "limit", 256, "postgres-memory: the memory limit in MiB")
 	fs.DurationVar(&b.quiet, "quiet", 0, "how long to wait for an idle machine before each run")
-	fs.StringVar(&b.heap, "heap", "4g", "peers, updater, nexmark-flink, everyday-flink: maximum JVM heap size")
+	fs.StringVar(&b.heap, "heap", "4g", "peers, updater, nexmark-flink, everyday*-flink: maximum JVM heap size")
 	fs.StringVar(&b.baseline, "baseline", "", "outside: a commit to build and compare with")
 	fs.StringVar(&b.older, "older", "", "cluster-tpch-latency, cluster-idle, cluster-fill, everyday*: an older binary to compare with")
 	fs.BoolVar(&b.keepRuns, "keep-runs", false, "leave what each run wrote in -dir")
@@ -124,7 +124,7 @@ func run(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() {
-		if b.kafka != nil {
+		if b.kafka != nil && !b.kafka.wasRunning {
 			err = errors.Join(err, b.kafka.end(keep))
 		}
 	}()

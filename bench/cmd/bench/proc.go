@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -71,6 +72,26 @@ func familyTime(pid int) (time.Duration, error) {
 	}
 	own, err := parseTimes(string(b), 4)
 	return sum + own, err
+}
+
+// compilerTime is what the just-in-time compilers of a JVM have used so far.
+func compilerTime(pid int) (sum time.Duration, _ error) {
+	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
+	if err != nil {
+		return 0, err
+	}
+	for _, name := range threads {
+		stat, _ := os.ReadFile(name) // other threads may have ended meanwhile
+		if !strings.Contains(string(stat), " CompilerThre") {
+			continue
+		}
+		t, err := parseProcess(string(stat))
+		if err != nil {
+			return 0, err
+		}
+		sum += t
+	}
+	return sum, nil
 }
 
 func parseProcess(stat string) (time.Duration, error) { return parseTimes(stat, 2) }

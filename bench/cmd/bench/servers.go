@@ -27,11 +27,14 @@ var (
 type server struct {
 	script, dir, address string
 	pid                  int
+	wasRunning           bool // before startServer
 }
 
 // startServer starts a server on a free port, with its files in dir. A server that already runs there is reused.
 func startServer(ctx context.Context, root string, k *kind, dir string, options ...string) (*server, error) {
 	s := &server{script: filepath.Join(root, "scripts", "servers", k.script), dir: dir}
+	_, down := s.call(ctx, "status")
+	s.wasRunning = down == nil
 	if out, err := s.call(ctx, "start", append([]string{"--port", "auto"}, options...)...); err != nil {
 		return nil, fmt.Errorf("%s start: %w\n%s", k.script, err, out)
 	}

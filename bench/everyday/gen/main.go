@@ -8,9 +8,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"iter"
 	"os"
-	"time"
 
 	"github.com/tridentd/tridentd/bench/internal/everyday"
 )
@@ -29,6 +27,8 @@ func run(ctx context.Context) error {
 	flag.Uint64Var(&in.Customers, "customers", in.Customers, "customers")
 	flag.Int64Var(&in.PerSecond, "per-second", in.PerSecond, "orders in a second of event time")
 	flag.Uint64Var(&in.Seed, "seed", in.Seed, "of the random values")
+	flag.Int64Var((*int64)(&in.Watermark), "watermark", 0,
+		"end with records that move the watermark to this time, in milliseconds since 1970")
 	broker := flag.String("brokers", "127.0.0.1:9092", "a broker")
 	prefix := flag.String("prefix", "", "of the topics")
 	rate := flag.Int("rate", 0, "orders in a second of real time; 0 is as fast as possible")
@@ -47,7 +47,7 @@ func run(ctx context.Context) error {
 	}
 	records := in.Records()
 	if *rate > 0 {
-		records = paced(records, *rate)
+		records = everyday.Paced(records, *rate)
 	}
 	return everyday.Send(ctx, *broker, *prefix, records)
 }
@@ -62,24 +62,4 @@ func printExpected(name string, in everyday.Input) error {
 		return err
 	}
 	return json.NewEncoder(os.Stdout).Encode(sum)
-}
-
-// paced delays the records, so that rate orders pass in a second.
-func paced(records iter.Seq[everyday.Record], rate int) iter.Seq[everyday.Record] {
-	return func(yield func(everyday.Record) bool) {
-		var began time.Time
-		orders := 0
-		for r := range records {
-			if _, ok := r.(everyday.Order); ok {
-				if orders == 0 {
-					began = time.Now()
-				}
-				time.Sleep(time.Until(began.Add(time.Duration(orders) * time.Second / time.Duration(rate))))
-				orders++
-			}
-			if !yield(r) {
-				return
-			}
-		}
-	}
 }

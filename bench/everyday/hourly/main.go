@@ -1,5 +1,5 @@
 // Command hourly is the job of ../jobs/hourly.sql in Go, with tridentd's commands. It reads the same variables, and
-// optionally MAX_RECORDS (of a partition in a batch) and MEMORY_MIB.
+// optionally MAX_RECORDS (of a partition in a batch), INTERVAL_MS and MEMORY_MIB.
 package main
 
 import (
@@ -79,10 +79,10 @@ func number(variable string) int64 {
 }
 
 func main() {
-	var options []engine.PipelineOption
-	if n := number("MAX_RECORDS"); n != 0 {
-		options = append(options, engine.WithBatching(engine.Batching{MaxRecords: n}))
-	}
+	options := []engine.PipelineOption{engine.WithBatching(engine.Batching{
+		MaxRecords: number("MAX_RECORDS"),
+		Interval:   time.Duration(number("INTERVAL_MS")) * time.Millisecond,
+	})}
 	if n := number("MEMORY_MIB"); n != 0 {
 		options = append(options, engine.WithMemoryLimit(n<<20))
 	}

@@ -61,6 +61,31 @@ func TestTheModelRefusesLateOrders(t *testing.T) {
 	}
 }
 
+func TestTheModelRefusesAResultWithoutRows(t *testing.T) {
+	in := Standard()
+	in.Orders = 1
+	in.Customers = 10
+	job, err := Find("velocity")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := job.Expected(in); err == nil || !strings.Contains(err.Error(), "no rows") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestEveryJobHasRowsForTenSecondsOfSlowInput(t *testing.T) {
+	in := Standard()
+	in.Orders = 2000
+	in.PerSecond = 200
+	in.Customers = 20_000
+	for _, job := range Jobs {
+		if _, err := job.Expected(job.WithClosing(in)); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
 // Published figures are comparable only while the records stay the same.
 func TestTheRecordsDoNotChange(t *testing.T) {
 	in := Standard()

@@ -17,6 +17,8 @@ type Input struct {
 	Products  int
 	Recent    int // a repeated order is one of about this many latest ones
 	Seed      uint64
+	// Watermark, if set, adds a last record to each partition, which moves the watermark to this time.
+	Watermark Millis
 }
 
 // Standard returns the input of the benchmark.
@@ -28,6 +30,7 @@ func Standard() Input {
 func (in Input) Halves() (first, second Input) {
 	first, second = in, in
 	first.Orders = in.Orders / 2
+	first.Watermark = 0
 	second.From = in.From + first.Orders
 	second.Orders = in.Orders - first.Orders
 	return first, second
@@ -43,7 +46,41 @@ func (in Input) Records() iter.Seq[Record] {
 				}
 			}
 		}
-		in.ordersAndPayments(yield)
+		for r := range in.ordersAndPayments {
+			if !yield(r) {
+				return
+			}
+		}
+		if in.Watermark != 0 {
+			in.closingRecords(yield)
+		}
+	}
+}
+
+// timeOf returns the event time at which the input's order with an index is sent.
+func (in Input) timeOf(order int64) Millis {
+	start := time.Date(2026, 1, 5, 0, 0, 0, 0, time.UTC).UnixMilli()
+	return Millis(start + (in.From+order)*1000/in.PerSecond)
+}
+
+// closingRecords yields an order and a payment for each partition.
+func (in Input) closingRecords(yield func(Record) bool) {
+	at := in.Watermark + lateness
+	for partition := range Partitions {
+		key := customerIn(partition)
+		order := Order{ID: fmt.Sprint("last-", partition), Customer: key, Product: "sku-0", Channel: "web", At: at}
+		if !yield(order) || !yield(Payment{Order: key, At: at}) {
+			return
+		}
+	}
+}
+
+// customerIn returns the id of the first customer whose records go to a partition.
+func customerIn(partition int) string {
+	for i := uint64(0); ; i++ {
+		if id := customerID(i); partitionOf(id) == partition {
+			return id
+		}
 	}
 }
 
@@ -62,11 +99,10 @@ func (in Input) AllCustomers() iter.Seq[Customer] {
 func (in Input) ordersAndPayments(yield func(Record) bool) {
 	r := rand.New(rand.NewPCG(in.Seed, uint64(in.From)))
 	popular := rand.NewZipf(r, 1.05, 2000, in.Customers-1)
-	start := time.Date(2026, 1, 5, 0, 0, 0, 0, time.UTC).UnixMilli()
 	recent := make([]Order, in.Recent)
 	var due paymentHeap
 	for i := range in.Orders {
-		now := Millis(start + (in.From+i)*1000/in.PerSecond)
+		now := in.timeOf(i)
 		for len(due) > 0 && due[0].At <= now {
 			if !yield(heap.Pop(&due).(Payment)) {
 				return

@@ -11,11 +11,7 @@ import (
 )
 
 // checkSQL runs a job without the given part of its text, and compares its rows with the model's.
-func checkSQL(t *testing.T, job everyday.Job, without string) error {
-	in := everydaytest.Small()
-	if job.Name == "velocity" {
-		in.Customers = 13 // so that they spend about as much as the threshold
-	}
+func checkSQL(t *testing.T, job everyday.Job, in everyday.Input, without string) error {
 	return everydaytest.Check(t, job, in, func(broker string, l everyday.Limits) *engine.Pipeline {
 		text, err := job.SQL(l)
 		if err != nil {
@@ -37,12 +33,24 @@ func TestJobsHaveTheRowsOfTheModel(t *testing.T) {
 		if job.InGo {
 			continue // it has a test in its own directory
 		}
-		t.Run(job.Name, func(t *testing.T) {
-			t.Parallel()
-			if err := checkSQL(t, job, ""); err != nil {
-				t.Error(err)
-			}
-		})
+		if job.IsView {
+			continue // the benchmark's own test reads it
+		}
+		in := everydaytest.Small()
+		switch job.Name {
+		case "velocity":
+			in.Customers = 13 // so that they spend about as much as the threshold
+		case "hop-day":
+			in.Orders = 200
+		}
+		for ending, in := range map[string]everyday.Input{"drained": in, "closed": job.WithClosing(in)} {
+			t.Run(job.Name+"/"+ending, func(t *testing.T) {
+				t.Parallel()
+				if err := checkSQL(t, job, in, ""); err != nil {
+					t.Error(err)
+				}
+			})
+		}
 	}
 }
 
@@ -52,7 +60,7 @@ func TestTheCheckFindsCountedDuplicates(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if checkSQL(t, job, ",\n        dedup.by = 'id', dedup.ttl = '1h'") == nil {
+	if checkSQL(t, job, everydaytest.Small(), ",\n        dedup.by = 'id', dedup.ttl = '1h'") == nil {
 		t.Error("the check passed")
 	}
 }

@@ -12,7 +12,10 @@ import (
 const lateness = minute
 
 // Expected returns the checksum of the rows that the job must have written after an input, and after the one input
-// that it continues. It fails if an order could be late, because the result would depend on the boundaries of batches.
+// that it continues. Without a Watermark, those are the rows after a drain.
+//
+// It fails if an order could be late, because the result would depend on the boundaries of batches. It also fails if
+// there are no rows, because a job that does nothing would then pass the check.
 func (j Job) Expected(in Input) (Checksum, error) {
 	var latest Millis
 	for o := range all[Order](in) {
@@ -23,9 +26,23 @@ func (j Job) Expected(in Input) (Checksum, error) {
 		latest = max(latest, o.At)
 	}
 	var sum Checksum
-	j.model(in, sum.add)
+	j.model(in, func(due Millis, r Row) {
+		if in.Watermark == 0 || due <= in.Watermark {
+			sum.add(r)
+		}
+	})
+	if sum.Rows == 0 {
+		return Checksum{}, fmt.Errorf("%s has no rows for %d orders, so its result cannot be checked; send more",
+			j.Name, in.From+in.Orders)
+	}
 	return sum, nil
 }
+
+// emitter takes a row of a result, and the watermark that it waits for.
+type emitter func(due Millis, r Row)
+
+// atOnce is the due time of a row that waits for no watermark.
+const atOnce Millis = 0
 
 // all yields the records of one type, beginning with those of the input that in continues.
 func all[T Record](in Input) iter.Seq[T] {
@@ -33,6 +50,7 @@ func all[T Record](in Input) iter.Seq[T] {
 	if in.From > 0 {
 		earlier := in
 		earlier.From = 0
+		earlier.Watermark = 0
 		earlier.Orders = in.From
 		parts = []Input{earlier, in}
 	}
@@ -98,24 +116,25 @@ func total(orders []Order) (cents Whole) {
 	return cents
 }
 
-func route(in Input, emit func(Row)) {
+func route(in Input, emit emitter) {
 	for o := range all[Order](in) {
 		if o.Cents >= 5000 {
 			gross := Hundredths(o.Cents * 125)
-			emit(Row{ID: o.ID, Customer: o.Customer, Gross: gross, Channel: strings.ToUpper(o.Channel), At: o.At})
+			channel := strings.ToUpper(o.Channel)
+			emit(atOnce, Row{ID: o.ID, Customer: o.Customer, Gross: gross, Channel: channel, At: o.At})
 		}
 	}
 }
 
-func enrich(in Input, emit func(Row)) {
+func enrich(in Input, emit emitter) {
 	region := regions(in)
 	for o := range all[Order](in) {
-		emit(Row{ID: o.ID, Cents: o.Cents, Region: region[o.Customer]})
+		emit(atOnce, Row{ID: o.ID, Cents: o.Cents, Region: region[o.Customer]})
 	}
 }
 
 // hourly never forgets an id. A repeated order has the time of the first, so it is always within the job's hour.
-func hourly(in Input, emit func(Row)) {
+func hourly(in Input, emit emitter) {
 	region := regions(in)
 	seen := map[string]bool{}
 	sums := map[Row]Whole{}
@@ -127,11 +146,11 @@ func hourly(in Input, emit func(Row)) {
 	}
 	for row, cents := range sums {
 		row.Cents = cents
-		emit(row)
+		emit(row.WindowStart+10*minute, row)
 	}
 }
 
-func unpaid(in Input, emit func(Row)) {
+func unpaid(in Input, emit emitter) {
 	paid := map[string][]Millis{}
 	for p := range all[Payment](in) {
 		paid[p.Order] = append(paid[p.Order], p.At)
@@ -139,53 +158,66 @@ func unpaid(in Input, emit func(Row)) {
 	for o := range all[Order](in) {
 		inTime := func(at Millis) bool { return o.At <= at && at <= o.At+30*minute }
 		if !slices.ContainsFunc(paid[o.ID], inTime) {
-			emit(Row{ID: o.ID, Customer: o.Customer, Cents: o.Cents})
+			emit(o.At+30*minute, Row{ID: o.ID, Customer: o.Customer, Cents: o.Cents})
 		}
 	}
 }
 
-func sessions(in Input, emit func(Row)) {
+func sessions(in Input, emit emitter) {
 	for customer, orders := range grouped(in, customerOf) {
 		for len(orders) > 0 {
 			n := 1
 			for n < len(orders) && orders[n].At-orders[n-1].At < 10*minute {
 				n++
 			}
-			emit(Row{Customer: customer, Began: orders[0].At, Orders: int64(n), Cents: total(orders[:n])})
+			row := Row{Customer: customer, Began: orders[0].At, Orders: int64(n), Cents: total(orders[:n])}
+			emit(orders[n-1].At+10*minute, row)
 			orders = orders[n:]
 		}
 	}
 }
 
-func buyers(in Input, emit func(Row)) {
+func buyers(in Input, emit emitter) {
 	for product, orders := range grouped(in, productOf) {
 		for start, inside := range windows(orders, 5*minute, 30*minute) {
 			customers := map[string]bool{}
 			for _, o := range inside {
 				customers[o.Customer] = true
 			}
-			emit(Row{WindowStart: start, Product: product, Buyers: int64(len(customers))})
+			emit(start+30*minute, Row{WindowStart: start, Product: product, Buyers: int64(len(customers))})
 		}
 	}
 }
 
 // velocity includes both ends of the ten minutes, as a RANGE in SQL does.
-func velocity(in Input, emit func(Row)) {
+func velocity(in Input, emit emitter) {
 	for customer, orders := range grouped(in, customerOf) {
 		for _, o := range orders {
-			if spent := total(between(orders, o.At-10*minute, o.At+1)); spent > 500_000 {
-				emit(Row{ID: o.ID, Customer: customer, Spent: spent})
+			spent := total(between(orders, o.At-10*minute, o.At+1))
+			if spent > 500_000 || strings.HasSuffix(customer, "00") {
+				emit(o.At, Row{ID: o.ID, Customer: customer, Spent: spent})
 			}
 		}
 	}
 }
 
-func hop(in Input, emit func(Row)) {
-	for product, orders := range grouped(in, productOf) {
-		for start, inside := range windows(orders, minute, 60*minute) {
-			if len(inside) > 420 {
-				emit(Row{WindowStart: start, Product: product, Orders: int64(len(inside)), Cents: total(inside)})
+// hop returns the model for windows of some hours.
+func hop(hours int) func(Input, emitter) {
+	length := Millis(hours) * 60 * minute
+	return func(in Input, emit emitter) {
+		for product, orders := range grouped(in, productOf) {
+			for start, inside := range windows(orders, minute, length) {
+				if len(inside) > 420*hours || strings.HasPrefix(product, "sku-7") {
+					row := Row{WindowStart: start, Product: product, Orders: int64(len(inside)), Cents: total(inside)}
+					emit(start+length, row)
+				}
 			}
 		}
+	}
+}
+
+func view(in Input, emit emitter) {
+	for product, orders := range grouped(in, productOf) {
+		emit(atOnce, Row{Product: product, Orders: int64(len(orders)), Cents: total(orders)})
 	}
 }

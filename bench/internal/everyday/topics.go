@@ -51,6 +51,31 @@ func Send(ctx context.Context, broker, prefix string, records iter.Seq[Record]) 
 	return errors.Join(cl.Flush(ctx), sent.Err(), ctx.Err())
 }
 
+// partitionOf returns the partition to which Send writes a key.
+func partitionOf(key string) int {
+	return kgo.StickyKeyPartitioner(nil).ForTopic("").Partition(&kgo.Record{Key: []byte(key)}, Partitions)
+}
+
+// Paced delays the records, so that rate orders pass in a second.
+func Paced(records iter.Seq[Record], rate int) iter.Seq[Record] {
+	return func(yield func(Record) bool) {
+		var began time.Time
+		orders := 0
+		for r := range records {
+			if _, ok := r.(Order); ok {
+				if orders == 0 {
+					began = time.Now()
+				}
+				time.Sleep(time.Until(began.Add(time.Duration(orders) * time.Second / time.Duration(rate))))
+				orders++
+			}
+			if !yield(r) {
+				return
+			}
+		}
+	}
+}
+
 // ReadOutput sums up the committed records of a topic.
 func ReadOutput(ctx context.Context, broker, topic string) (Output, error) {
 	var out Output

@@ -5,4 +5,4 @@ CREATE TABLE sink (window_start TIMESTAMP(3), product STRING, orders BIGINT, cen
   WITH (${SINK});
 INSERT INTO sink SELECT window_start, product, COUNT(*), SUM(cents)
   FROM TABLE(HOP(TABLE orders, DESCRIPTOR(`at`), INTERVAL '1' MINUTE, INTERVAL '1' HOUR))
-  GROUP BY window_start, window_end, product HAVING COUNT(*) > 420;
+  GROUP BY window_start, window_end, product HAVING COUNT(*) > 420 OR product LIKE 'sku-7%';

@@ -7,4 +7,4 @@ INSERT INTO sink SELECT id, customer, spent FROM (
     SELECT id, customer,
       SUM(cents) OVER (PARTITION BY customer ORDER BY `at` RANGE INTERVAL '10' MINUTE PRECEDING) AS spent
     FROM orders)
-  WHERE spent > 500000;
+  WHERE spent > 500000 OR customer LIKE '%00';

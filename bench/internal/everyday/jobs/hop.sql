@@ -1,4 +1,4 @@
--- Sum each product's last hour, every minute.
+-- Sum each product's last hour, every minute. Keep the busy products, and those on a watch list.
 SET connections.kafka.brokers = '${KAFKA_BROKERS}';
 SET window_retention = '1s';
 CREATE TABLE orders (id text, customer text, product text, cents bigint, channel text, at timestamptz)
@@ -6,4 +6,4 @@ CREATE TABLE orders (id text, customer text, product text, cents bigint, channel
 CREATE TABLE result WITH (connector = 'kafka', topic = '${OUTPUT}', emit = 'final') AS
   SELECT window_start, product, count(*) AS orders, sum(cents) AS cents
   FROM orders, hop(at, interval '1 minute', interval '1 hour') GROUP BY window_start, product
-  HAVING count(*) > 420;
+  HAVING count(*) > 420 OR product LIKE 'sku-7%';
