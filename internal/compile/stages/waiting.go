@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -38,8 +39,31 @@ func (x *Operator) awaitsWatermark() bool {
 	case *rel.Over:
 		return op.ByEventTime()
 	case *rel.Join:
-		return !op.Pairs && !op.Unbounded
+		return !op.Unbounded && (!op.Pairs || !slices.ContainsFunc(x.Next.Steps, x.mayPassPairs))
 	default:
 		return false
 	}
+}
+
+// mayPassPairs reports whether the matches of a join may get past a step that reads its results. They cannot if it is a
+// filter for a null key, which is how a query asks for the rows without a match. Pairs of null keys, where those match,
+// are ignored: they only arrive up to a period later.
+func (x *Operator) mayPassPairs(step *Step) bool {
+	filter, ok := step.Node.(*rel.Filter)
+	return !ok || !x.requiresNullKey(filter.Condition)
+}
+
+// requiresNullKey reports whether a condition on the results of a join holds only if the key of a side is null.
+func (x *Operator) requiresNullKey(condition *scalar.Expr) bool {
+	if condition.Op == scalar.And {
+		return slices.ContainsFunc(condition.Args, x.requiresNullKey)
+	}
+	if condition.Op != scalar.IsNull {
+		return false
+	}
+	field := slices.IndexFunc(x.Node.(*rel.Join).Fields, func(f rel.CarriedField) bool {
+		return f.ID == condition.Args[0].Column
+	})
+	isKey := func(in *rel.Input) bool { return slices.Contains(in.Key, in.Fields[field]) }
+	return field >= 0 && slices.ContainsFunc(x.Inputs, isKey)
 }
