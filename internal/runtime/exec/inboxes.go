@@ -39,7 +39,7 @@ func (p *planner) openInboxes(ctx context.Context, saved []txstate.SavedPosition
 				Adopter: p.cfg.Adopter,
 			},
 			Server: c.Server, Sources: c.Sources,
-			DB: p.db, Wake: p.sources.signalInput, MaxRecords: p.recordsPerSegment,
+			DB: p.db, Wake: p.sources.signalInput, Awaited: p.sources.pacer.NoteRead, MaxRecords: p.recordsPerSegment,
 			Spill: p.cfg.Limits.Spill.Budget, Essential: essentialSources(p.plan),
 			Buffer: p.cfg.Limits.Fetched * int64(len(c.Sources)) / int64(max(len(p.plan.Sources), 1)),
 		}, saved)

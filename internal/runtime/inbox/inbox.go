@@ -37,6 +37,8 @@ type Config struct {
 	// Wake is called when Choose or Err may have a new result, or when the store needs to be reopened. It must not
 	// block.
 	Wake func()
+	// Awaited is called when a reader on a standby begins to wait for the next batch. It must not block.
+	Awaited func()
 
 	// staged names the sources whose tables a fill has just copied: see Staged.Finish.
 	staged []string

@@ -73,7 +73,7 @@ func (r *rig) restart(added ...string) {
 	r.in, err = Open(r.t.Context(), Config{
 		Env: receiver.Env{Logger: hclog.NewNullLogger()}, Server: r.sources[0].Server, Sources: r.sources,
 		Buffer: 2 * segmentBytes,
-		DB:     func() *pebblestate.DB { return r.db }, Wake: func() {},
+		DB:     func() *pebblestate.DB { return r.db }, Wake: func() {}, Awaited: func() {},
 	}, snap.Positions)
 	r.must(err)
 }

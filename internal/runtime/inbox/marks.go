@@ -43,6 +43,7 @@ func (in *Inbox) answerMarks(ctx context.Context) (stop func()) {
 		for {
 			select {
 			case mark := <-in.marks:
+				in.cfg.Awaited()
 				_ = in.answer(ctx, mark) // the receiver or a batch reports the cause, and the standby asks again
 			case <-ctx.Done():
 				return
