@@ -38,6 +38,7 @@ type Pacer struct {
 
 	readers   int
 	readUntil time.Time
+	nextRead  chan struct{} // closed by the next read; nil while nobody waits for that
 }
 
 // run is the state between Begin and End.
@@ -151,8 +152,7 @@ func (p *Pacer) Started(records int64) {
 
 // looksSteady reports whether a rhythm is worth a trial.
 func (p *Pacer) looksSteady(now time.Time) bool {
-	isRead := p.readers > 0 || now.Before(p.readUntil)
-	return !isRead && p.frequent >= streamBatches && p.spacer.streaming > 0 && !now.Before(p.rhythm.retryAt)
+	return !p.isRead(now) && p.frequent >= streamBatches && p.spacer.streaming > 0 && !now.Before(p.rhythm.retryAt)
 }
 
 // Processed notes how long a batch took to compute.
@@ -193,10 +193,16 @@ func (p *Pacer) NoteRead() {
 
 func (p *Pacer) noteRead() {
 	p.readUntil = clock().Add(attention)
+	if p.nextRead != nil {
+		close(p.nextRead)
+		p.nextRead = nil
+	}
 	if p.interval == 0 {
 		p.stopRhythm()
 	}
 }
+
+func (p *Pacer) isRead(now time.Time) bool { return p.readers > 0 || now.Before(p.readUntil) }
 
 // Rest implements emitter.Pacer.
 func (p *Pacer) Rest(ctx context.Context) bool {

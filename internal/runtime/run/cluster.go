@@ -169,7 +169,9 @@ func (m *membership) run(ctx context.Context) error {
 	s := m.s
 	ok, err := s.retrier(nil).do(ctx, "joining the cluster", lockRetryMax, m.Join)
 	if ok {
+		stop := m.relayReads(ctx)
 		err = s.underLock(ctx)
+		stop()
 	}
 	if err == nil && isClosed(s.shutdown.requested.c) && !m.failed() && s.cfg.Plan.SlotSinks() != nil {
 		lingering, cancel := context.WithTimeout(ctx, s.cfg.Grace+CloseGrace)
@@ -211,8 +213,12 @@ func (s *Supervisor) ServeReports(r Reporter) {
 }
 
 func (m *membership) report(ctx context.Context, about string) ([]byte, error) {
-	if about == reportEnds {
+	switch about {
+	case reportEnds:
 		return m.s.freshness.report(ctx)
+	case reportRead:
+		m.s.NoteRead()
+		return nil, nil
 	}
 	if r := m.reports.Load(); r != nil {
 		return (*r)(ctx, about)

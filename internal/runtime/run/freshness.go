@@ -85,6 +85,7 @@ func (f *freshness) awaitSources(
 	if f.s.onlyReads {
 		return nil
 	}
+	defer f.s.pacer.Attend()() // resting sources fetch while their ends are being found
 	for f.hasMaster() {
 		if err := f.catchUpWithMaster(ctx); !errors.Is(err, cluster.ErrNoAnswer) { // it may be waiting for a source
 			return err
