@@ -104,7 +104,7 @@ func LookupAsOf[T any, K comparable, V, R any](
 		if err != nil {
 			return err
 		}
-		v, carried, err := readCarried(wire, b)
+		v, carried, err := readCarried(&t.rowsTask, wire, b)
 		if err != nil {
 			return err
 		}
@@ -116,7 +116,7 @@ func LookupAsOf[T any, K comparable, V, R any](
 		carried.mayBeLate = false // it was on time when it began to wait
 		t.rc.from, t.rc.wire = carried.from, carried.wire
 		if t.call(func() { r = f(v, found) }) {
-			t.pass(r, &carried)
+			t.pass(r, carried)
 		}
 		t.rc.from, t.rc.wire = nil, nil
 		return nil
@@ -237,7 +237,7 @@ func sendAsOf[T any](s Stream[T], o *operator, table *stateRows, key encoder[T],
 	all := &plan.State{} // only its TimeSources are used
 	o.p.timed[all] = slices.Clone(o.sources)
 	attachExchange(s, o.index, func(b *builder) push[T] {
-		carrier := newCarrier(wire)
+		carrier := &carrier[T]{wire: wire}
 		var mark plan.Watermark // values before it would be late for the windows downstream
 		var oldest int64        // the earliest time whose versions are still kept
 		var keyBuf, row, delta []byte

@@ -56,10 +56,10 @@ func Call[T any, K comparable, V, R any](
 	e.Kind = &plan.Lookup{State: answers, Call: call}
 	encodeKey := func(dst []byte, v T) ([]byte, error) { return service.keys.Encode(dst, key(v)) }
 	e.KeyColumns = service.keys.Columns()
-	sendRows(s, e, index, 0, 0, wire.Append, byLookupKey(e, encodeKey))
+	sendToLookup(s, e, index, wire, encodeKey)
 	e.Next = func() plan.StageTask {
 		reader := &answerReader[K, V]{service: service, call: name, state: answers, shares: settings.sharesAnswers}
-		values := &sideOf[T]{wire: wire}
+		values := &carriedSide[T]{wire: wire}
 		t := &rowsTask[R]{chains: chains[R]{n: out.n}, stage: e, sides: []side{values}}
 		t.take = func(t *rowsTask[R], key []byte, rows []row) error {
 			answer, refusal, err := reader.read(key)
@@ -71,7 +71,7 @@ func Call[T any, K comparable, V, R any](
 			var result R
 			if refusal != nil {
 				t.rc.bad(name, refusal)
-			} else if t.rc.guard(name, func() { result = join(values.vals[r.at], answer) }) {
+			} else if t.rc.guard(name, func() { result = join(values.value, answer) }) {
 				t.pass(result, r)
 			}
 			t.rc.from, t.rc.wire = nil, nil

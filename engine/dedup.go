@@ -41,10 +41,10 @@ func Dedup[K comparable, T any](s Stream[T], name string, key func(T) K, ttl ...
 	out.timed = s.timed
 	out.n.nullKeys = nullKeys
 	stageOf(o.e, out, func(t *operatorTask[T], _, b []byte) error {
-		v, r, err := readCarried(wire, b)
+		v, r, err := readCarried(&t.rowsTask, wire, b)
 		if err == nil {
 			t.rc.key = nil // a rejected value is identified by its record
-			t.pass(v, &r)
+			t.pass(v, r)
 		}
 		return err
 	})
@@ -73,9 +73,9 @@ func DedupLast[K comparable, T any](s Stream[T], name string, key func(T) K, ttl
 		if b == nil { // the key has expired
 			return nil
 		}
-		v, r, err := readCarried(wire, b)
+		v, r, err := readCarried(&t.rowsTask, wire, b)
 		if err == nil {
-			t.pass(identified[T]{id, v}, &r)
+			t.pass(identified[T]{id, v}, r)
 		}
 		return err
 	})
@@ -108,8 +108,7 @@ func deduplicate[K comparable, T any](s Stream[T], o *operator, last bool, key f
 	o.p.orderOf(o.e).Needs = roworder.KeyOrder
 	o.e.KeyColumns = keys.Columns()
 	attachExchange(s, o.index, func(b *builder) push[T] {
-		carrier := newCarrier(wire)
-		carrier.box.keepsTimestamps = !last
+		carrier := &carrier[T]{wire: wire, keepsTimestamps: !last}
 		send := (*rec).send
 		if isStamped {
 			send = (*rec).sendStamped

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -12,7 +11,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/plan/roworder"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -40,8 +38,6 @@ type outbox struct {
 	keys  [][]byte
 	rows  [][]byte
 	block []byte
-
-	keepsTimestamps bool // see forwardTimestamps
 
 	bytes   int
 	account spill.Account
@@ -89,6 +85,11 @@ func (o *outbox) begin(rc *rec, key []byte, side int) (slot int, row []byte) {
 		o.keys[slot] = append(o.keys[slot][:0], key...)
 		o.rows[slot] = o.rows[slot][:0]
 	}
+	return slot, appendRowHeader(o.rows[slot], rc, side, false)
+}
+
+// appendRowHeader appends the part of a row that precedes the current value.
+func appendRowHeader(dst []byte, rc *rec, side int, keepsTimestamp bool) []byte {
 	var flags byte
 	if rc.time != txstate.NoTime {
 		flags |= flagTimed
@@ -99,7 +100,7 @@ func (o *outbox) begin(rc *rec, key []byte, side int) (slot int, row []byte) {
 	if rc.order.carried != nil {
 		flags |= flagOrdered
 	}
-	if o.keepsTimestamps && rc.timestamp() != 0 {
+	if keepsTimestamp && rc.timestamp() != 0 {
 		flags |= flagStamped
 	}
 	offset := rc.offset
@@ -108,7 +109,7 @@ func (o *outbox) begin(rc *rec, key []byte, side int) (slot int, row []byte) {
 	} else if rc.from != nil && rc.from.record {
 		flags, offset = flags|flagRead|flagPassed, rc.from.offset
 	}
-	row = binary.AppendUvarint(append(o.rows[slot], flags), uint64(side))
+	row := binary.AppendUvarint(append(dst, flags), uint64(side))
 	row = binary.AppendVarint(row, offset)
 	if flags&flagPassed != 0 {
 		row = appendPartition(row, rc.from.part)
@@ -122,7 +123,7 @@ func (o *outbox) begin(rc *rec, key []byte, side int) (slot int, row []byte) {
 	if flags&flagStamped != 0 {
 		row = binary.AppendVarint(row, rc.timestamp())
 	}
-	return slot, row
+	return row
 }
 
 func (o *outbox) end(slot int, row []byte) {
@@ -163,7 +164,7 @@ func (o *outbox) flush(rc *rec) {
 			err = out.AddAt(partOf(key), key, o.block)
 		}
 		if err != nil {
-			rc.fail(batch.NewError(batch.Permanent, batch.CodeBatchTooLarge, "exchange", err, "lower the batch's MaxRecords"))
+			rc.fail(tooLarge("exchange", err))
 			return
 		}
 	}
@@ -186,136 +187,10 @@ func partOf(key []byte) int {
 	return int(v.Int())
 }
 
-// row is a row of a group.
-type row struct {
-	side      int
-	at        int // its number within its side
-	from      *origin
-	time      int64
-	mayBeLate bool
-	order     []byte // see valueOrder.inherited
-	wire      []byte
-}
-
-// side is one input of an exchange, in one task.
-type side interface {
-	// reset removes all rows. It does not reuse their memory, because the user's function may have kept them.
-	reset()
-	// add decodes the value at the start of b. It returns the rest of b, and the row's number within the side.
-	add(b []byte) (rest []byte, at int, err error)
-	size() int
-}
-
-// sideOf holds the rows of one side of a group.
-type sideOf[T any] struct {
-	wire *value.Wire[T]
-	vals []T
-}
-
-func (s *sideOf[T]) reset()    { s.vals = nil }
-func (s *sideOf[T]) size() int { return len(s.vals) }
-
-func (s *sideOf[T]) add(b []byte) ([]byte, int, error) {
-	var v T
-	b, err := s.wire.DecodeInto(b, &v)
-	s.vals = append(s.vals, v)
-	return b, len(s.vals) - 1, err
-}
-
-var errCutOff = errors.New("a group of rows is cut off")
-
-// readGroup decodes the group in b. It appends each row to rows, and adds the row's value to its side.
-func readGroup(rows []row, sides []side, b []byte) (_ []row, err error) {
-	for len(b) > 0 {
-		var from batch.Partition
-		if from, b, err = readPartition(b); err != nil {
-			return rows, err
-		}
-		var block []byte
-		if block, b, err = sized(b); err != nil {
-			return rows, err
-		}
-		for len(block) > 0 {
-			r := row{time: txstate.NoTime}
-			flags := block[0]
-			r.mayBeLate = flags&flagRecord != 0
-			side, w := binary.Uvarint(block[1:])
-			if w <= 0 || side >= uint64(len(sides)) {
-				return rows, errCutOff
-			}
-			r.side = int(side)
-			block = block[1+w:]
-			offset, w := binary.Varint(block)
-			if w <= 0 {
-				return rows, errCutOff
-			}
-			r.from = &origin{part: from, offset: offset, record: flags&flagRead != 0}
-			block = block[w:]
-			if flags&flagPassed != 0 {
-				if r.from.part, block, err = readPartition(block); err != nil {
-					return rows, err
-				}
-			}
-			if flags&flagTimed != 0 {
-				r.time, w = binary.Varint(block)
-				if w <= 0 {
-					return rows, errCutOff
-				}
-				block = block[w:]
-			}
-			if flags&flagOrdered != 0 {
-				if r.order, block, err = sized(block); err != nil {
-					return rows, err
-				}
-			}
-			if flags&flagStamped != 0 {
-				r.from.timestamp, w = binary.Varint(block)
-				if w <= 0 {
-					return rows, errCutOff
-				}
-				block = block[w:]
-			}
-			r.wire = block
-			if block, r.at, err = sides[r.side].add(block); err != nil {
-				return rows, err
-			}
-			r.wire = r.wire[:len(r.wire)-len(block)]
-			rows = append(rows, r)
-		}
-	}
-	return rows, nil
-}
-
 func appendPartition(b []byte, p batch.Partition) []byte {
-	for _, s := range []string{p.Source, p.Topic} {
-		b = append(binary.AppendUvarint(b, uint64(len(s))), s...)
-	}
+	b = append(binary.AppendUvarint(b, uint64(len(p.Source))), p.Source...)
+	b = append(binary.AppendUvarint(b, uint64(len(p.Topic))), p.Topic...)
 	return binary.AppendVarint(b, int64(p.Number))
-}
-
-func readPartition(b []byte) (p batch.Partition, rest []byte, err error) {
-	for _, s := range []*string{&p.Source, &p.Topic} {
-		var text []byte
-		if text, b, err = sized(b); err != nil {
-			return p, nil, err
-		}
-		*s = string(text)
-	}
-	n, w := binary.Varint(b)
-	if w <= 0 {
-		return p, nil, errCutOff
-	}
-	p.Number = int32(n)
-	return p, b[w:], nil
-}
-
-func sized(b []byte) (s, rest []byte, err error) {
-	n, w := binary.Uvarint(b)
-	if w <= 0 || n > uint64(len(b)-w) {
-		return nil, nil, errCutOff
-	}
-	end := w + int(n)
-	return b[w:end], b[end:], nil
 }
 
 // rowsTask is the task after an exchange of rows. take applies the operator to each group.
@@ -325,7 +200,7 @@ type rowsTask[R any] struct {
 	sides []side
 	take  func(t *rowsTask[R], key []byte, rows []row) error
 	begin func() // if not nil, Begin calls it
-	rows  []row
+	group groupReader
 	sent  int64 // rows emitted
 }
 
@@ -339,19 +214,16 @@ func (t *rowsTask[R]) Begin(tc *plan.TaskContext) error {
 	return t.start(tc)
 }
 
-func (t *rowsTask[R]) Row(key, group []byte) (err error) {
-	for _, s := range t.sides {
-		s.reset()
-	}
-	clear(t.rows)
-	if t.rows, err = readGroup(t.rows[:0], t.sides, group); err != nil {
+func (t *rowsTask[R]) Row(key, group []byte) error {
+	rows, err := t.group.read(t.sides, group)
+	if err != nil {
 		return batch.NewError(batch.Permanent, batch.CodeInternal, t.stage.Name, fmt.Errorf("key %s: %w", value.KeyText(key), err), "")
 	}
 	t.rc.key = key
 	t.rc.offset = t.sent
 	t.rc.time = txstate.NoTime
 	t.rc.mayBeLate = false
-	if err := t.take(t, key, t.rows); err != nil {
+	if err := t.take(t, key, rows); err != nil {
 		return err
 	}
 	return t.rc.err
@@ -424,13 +296,8 @@ func sendRows[T any](
 	encode func(dst []byte, v *T) ([]byte, error), place func(b *builder) placer[T],
 ) {
 	s.p.noteSent(e, reflect.TypeFor[T]())
-	if e.IsLookup() {
-		s.p.orderOf(e).Emits = roworder.Forwarded
-		forwardTimestamps(s.flow, e)
-	}
 	attachExchange(s, index, func(b *builder) push[T] {
 		o, keys := outboxOf(b, e, index, parts), place(b)
-		o.keepsTimestamps = slices.Contains(s.p.stamping.forwarders, &e.Parallel)
 		var cur T
 		var of *rec
 		put := func(key []byte) bool {
@@ -442,10 +309,6 @@ func sendRows[T any](
 			}
 			o.end(slot, row)
 			of.tc.Keys.Row(index, key)
-			if e.IsLookup() { // a lookup takes each row as a separate group
-				o.flush(of)
-				o.clear()
-			}
 			return true
 		}
 		return func(rc *rec, v T) {

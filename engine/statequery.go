@@ -174,11 +174,11 @@ func queryRows[K comparable, T, V, R any](
 	}
 	p.reads = append(p.reads, name)
 	p.loading.lookups = append(p.loading.lookups, currentLookup{state: name, readers: s.sources})
-	sendRows(s, e, index, 0, 0, wire.Append, byLookupKey(e, key))
+	sendToLookup(s, e, index, wire, key)
 	e.Next = func() plan.StageTask {
-		vals := &sideOf[T]{wire: wire}
+		carried := &carriedSide[T]{wire: wire}
 		decode := decoder()
-		t := &rowsTask[R]{chains: chains[R]{n: out.n}, stage: e, sides: []side{vals}}
+		t := &rowsTask[R]{chains: chains[R]{n: out.n}, stage: e, sides: []side{carried}}
 		known, knownBytes := map[string]*V{}, 0 // the rows that the task has read lately
 		t.begin = func() { clear(known); knownBytes = 0 }
 		t.take = func(t *rowsTask[R], key []byte, rows []row) error {
@@ -202,42 +202,18 @@ func queryRows[K comparable, T, V, R any](
 				known[string(key)], knownBytes = found, knownBytes+size
 				t.rc.tc.Built += size
 			}
-			for i := range rows {
-				var r R
-				t.rc.from, t.rc.wire = rows[i].from, rows[i].wire
-				if ok := t.rc.guard(e.Name, func() { r = f(vals.vals[rows[i].at], found) }); ok {
-					t.pass(r, &rows[i])
-				}
-				t.rc.from, t.rc.wire = nil, nil
-				if t.rc.err != nil {
-					break
-				}
+			r := &rows[0] // a lookup takes each row as a separate group
+			t.rc.from, t.rc.wire = r.from, r.wire
+			var result R
+			if t.rc.guard(e.Name, func() { result = f(carried.value, found) }) {
+				t.pass(result, r)
 			}
+			t.rc.from, t.rc.wire = nil, nil
 			return nil
 		}
 		return t
 	}
 	return out
-}
-
-// byLookupKey places values by the key that the exchange e looks up.
-func byLookupKey[T any](e *plan.Exchange, key func(dst []byte, v T) ([]byte, error)) func(*builder) placer[T] {
-	return func(b *builder) placer[T] {
-		var buf []byte
-		return func(rc *rec, v T, put func([]byte) bool) {
-			var err error
-			if !b.careful {
-				buf, err = key(buf[:0], v)
-			} else if !rc.guard(e.Name, func() { buf, err = key(buf[:0], v) }) {
-				return
-			}
-			if err != nil {
-				rc.bad(e.Name, err)
-				return
-			}
-			put(buf)
-		}
-	}
 }
 
 // sees reports whether streams of p may read the states of q.
