@@ -19,13 +19,13 @@ type Reader struct {
 
 // eachEntry calls f with each entry or placeholder, in no order, and with the key of the row that has its shard's timer. If key is not
 // nil, it may leave out the entries of other keys.
-func (r Reader) eachEntry(ctx context.Context, key []byte, f func(e *Entry, timerKey []byte) error) error {
+func (r Reader) eachEntry(ctx context.Context, key []byte, pages pageSource, f func(e *Entry, timerKey []byte) error) error {
 	shards := r.Snapshot.Shards()
 	for shard, directory := range directoryKeys(r.Schema, shards) {
 		if key != nil && state.ShardOf(key, shards) != shard {
 			continue
 		}
-		if err := r.eachInPages(ctx, shard, f); err != nil {
+		if err := eachInPages(ctx, shard, pages, f); err != nil {
 			return err
 		}
 		if err := r.eachInRuns(ctx, directory, f); err != nil {
@@ -35,7 +35,31 @@ func (r Reader) eachEntry(ctx context.Context, key []byte, f func(e *Entry, time
 	return nil
 }
 
-func (r Reader) eachInPages(ctx context.Context, shard int, f func(e *Entry, timerKey []byte) error) error {
+// pageSource calls f with each page of a shard, and returns the shard's head.
+type pageSource func(ctx context.Context, shard int, f func(*storedPage) error) (head, error)
+
+// allPages is a pageSource that also notices pages which the head does not count.
+func (r Reader) allPages(ctx context.Context, shard int, f func(*storedPage) error) (head, error) {
+	key := headKey(shard)
+	return scanPages(key, r.Snapshot.ScanShard(ctx, r.Schema.Name, shard, key, enc.PrefixEnd(key)), f)
+}
+
+// livePages is a pageSource that avoids most deleted pages.
+func (r Reader) livePages(ctx context.Context, shard int, f func(*storedPage) error) (head, error) {
+	key := headKey(shard)
+	row, exists, err := r.get(ctx, key)
+	if !exists {
+		return noHead, err
+	}
+	h, err := decodeHead(key, row)
+	if err != nil {
+		return h, err
+	}
+	scan := func(from, to []byte) Rows { return r.Snapshot.ScanShard(ctx, r.Schema.Name, shard, from, to) }
+	return h, scanLivePages(key, h, scan, f)
+}
+
+func eachInPages(ctx context.Context, shard int, pages pageSource, f func(e *Entry, timerKey []byte) error) error {
 	key := headKey(shard)
 	eachLive := func(p *storedPage) (err error) {
 		for i := 0; i < len(p.entries) && err == nil; i++ {
@@ -45,7 +69,7 @@ func (r Reader) eachInPages(ctx context.Context, shard int, f func(e *Entry, tim
 		}
 		return err
 	}
-	h, err := scanPages(key, r.Snapshot.ScanShard(ctx, r.Schema.Name, shard, key, enc.PrefixEnd(key)), eachLive)
+	h, err := pages(ctx, shard, eachLive)
 	if err != nil {
 		return err
 	}
@@ -105,7 +129,7 @@ func (r Reader) VisitValues(ctx context.Context, f func(val []byte) error) error
 			}
 		}
 	}
-	return r.eachEntry(ctx, nil, func(e *Entry, _ []byte) error {
+	return r.eachEntry(ctx, nil, r.livePages, func(e *Entry, _ []byte) error {
 		if e.isPlaceholder() {
 			return nil
 		}
@@ -130,7 +154,7 @@ func (r Reader) unpacked(stored Rows) Rows {
 func (r Reader) Rows(ctx context.Context, span state.Span, key []byte) Rows {
 	stored := pebblestate.ScanDetached(ctx, r.Snapshot, r.Schema.Name, span.From, span.To, nil)
 	return merged(r.unpacked(stored), inKeyOrder(r.Snapshot, func(add func(spill.Entry)) error {
-		return r.eachEntry(ctx, key, func(e *Entry, _ []byte) error {
+		return r.eachEntry(ctx, key, r.allPages, func(e *Entry, _ []byte) error {
 			isInSpan := bytes.Compare(e.Key, span.From) >= 0 && (span.To == nil || bytes.Compare(e.Key, span.To) < 0)
 			if isInSpan && !e.isPlaceholder() {
 				add(spill.Entry{Key: e.Key, Value: e.Value})
@@ -152,7 +176,7 @@ func Timers(ctx context.Context, stored Rows, readers []Reader, rowKey func(stat
 	return merged(stored, inKeyOrder(readers[0].Snapshot, func(add func(spill.Entry)) error {
 		for _, r := range readers {
 			first := map[string]int64{} // by the key that has the timer of a shard
-			err := r.eachEntry(ctx, nil, func(e *Entry, timerKey []byte) error {
+			err := r.eachEntry(ctx, nil, r.allPages, func(e *Entry, timerKey []byte) error {
 				if !e.isPlaceholder() {
 					add(spill.Entry{Key: rowKey(r.Schema.Name, e.Wake, e.Key), Value: []byte{}})
 				}
