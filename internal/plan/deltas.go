@@ -160,7 +160,7 @@ func (d *Deltas) finish() (free deltaBuffers) {
 		free, d.deltaBuffers = d.deltaBuffers, free
 		return free
 	}
-	if len(d.arena) > cachedBytes && len(d.arena) < scatteredBytes*len(d.entries) {
+	if !d.inOrder && len(d.arena) > cachedBytes && len(d.arena) < scatteredBytes*len(d.entries) {
 		d.cluster()
 	}
 	d.groupByShard()
