@@ -1,13 +1,11 @@
 package engine
 
 import (
-	"context"
 	"fmt"
 	"reflect"
 	"slices"
 	"time"
 
-	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/probe"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/change/plantext"
@@ -145,9 +143,6 @@ func lookupInState[T any, K comparable, V, R any](s Stream[T], t Table[K, V], ke
 		func() func([]byte, *V) error { return rows.DecodeInto })
 }
 
-// A lookup task caches up to about maxKnownBytes of rows. A row counts as its stored size plus perKnownRow.
-const maxKnownBytes, perKnownRow = 4 << 20, 128
-
 // queryRows declares a lookup in the named state, which calls f with each value and the row of its key.
 func queryRows[K comparable, T, V, R any](
 	s Stream[T], kind string, verb plantext.Verb, owner *Pipeline, name string, keyColumns []state.Column,
@@ -177,30 +172,12 @@ func queryRows[K comparable, T, V, R any](
 	sendToLookup(s, e, index, wire, key)
 	e.Next = func() plan.StageTask {
 		carried := &carriedSide[T]{wire: wire}
-		decode := decoder()
-		t := &rowsTask[R]{chains: chains[R]{n: out.n}, stage: e, sides: []side{carried}}
-		known, knownBytes := map[string]*V{}, 0 // the rows that the task has read lately
-		t.begin = func() { clear(known); knownBytes = 0 }
+		known := &knownRows[V]{stage: e, state: name, decode: decoder()}
+		t := &rowsTask[R]{chains: chains[R]{n: out.n}, stage: e, sides: []side{carried}, begin: known.forget}
 		t.take = func(t *rowsTask[R], key []byte, rows []row) error {
-			found, ok := known[string(key)]
-			if !ok && !e.NullKeys.MatchesNothing(key) {
-				// The read goes to the batch's state or to a query's snapshot, and does not need to be cancelled.
-				b, ok, err := t.rc.tc.State(name).Get(context.Background(), key)
-				if err != nil {
-					return err
-				}
-				if ok {
-					found = new(V)
-					if err := decode(b, found); err != nil {
-						return batch.NewError(batch.Permanent, batch.CodeInternal, e.Name, fmt.Errorf("state %s, key %s: %w", name, value.KeyText(key), err), "")
-					}
-				}
-				if knownBytes > min(maxKnownBytes, t.rc.tc.Space.Piece()) {
-					t.begin()
-				}
-				size := len(key) + len(b) + perKnownRow
-				known[string(key)], knownBytes = found, knownBytes+size
-				t.rc.tc.Built += size
+			found, err := known.find(t.rc.tc, key)
+			if err != nil {
+				return err
 			}
 			r := &rows[0] // a lookup takes each row as a separate group
 			t.rc.from, t.rc.wire = r.from, r.wire
@@ -211,7 +188,7 @@ func queryRows[K comparable, T, V, R any](
 			t.rc.from, t.rc.wire = nil, nil
 			return nil
 		}
-		return t
+		return lookupTask[R, V]{t, known}
 	}
 	return out
 }

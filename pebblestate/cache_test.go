@@ -58,3 +58,38 @@ func TestSmallStateGetsItsKeyFilterEarly(t *testing.T) {
 		}
 	}
 }
+
+func TestLookupsPreloadAShardAndSeeLaterCommits(t *testing.T) {
+	o := testOptions(vfs.NewMem())
+	o.Shards = 1
+	db := mustOpen(t, o)
+	defer mustClose(t, db)
+	const keys = 40
+	var writes []state.Write
+	for i := range keys {
+		writes = append(writes, set(strconv.Itoa(i), "old"))
+	}
+	mustCommit(t, db, commitOf(1, setOf("s", 1, writes...)))
+	rows, err := db.State("s")
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := ForLookups(rows).(*reader)
+	read := func(key, want string) (fetched bool) {
+		r.Prefetch([][]byte{[]byte(key)})
+		value, _, fetched, err := r.get(t.Context(), []byte(key))
+		if err != nil || string(value) != want {
+			t.Fatalf("key %s: %q, %v; want %q", key, value, err, want)
+		}
+		return fetched
+	}
+	for i := range keys {
+		if read(strconv.Itoa(i), "old") && i >= keys/2 {
+			t.Errorf("key %d is not preloaded", i)
+		}
+	}
+	mustCommit(t, db, commitOf(2, setOf("s", 1, set("30", "new"), del("31"), set("added", "new"))))
+	for key, want := range map[string]string{"30": "new", "31": "", "32": "old", "added": "new", "absent": ""} {
+		read(key, want)
+	}
+}

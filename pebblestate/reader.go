@@ -21,9 +21,19 @@ func (db *DB) State(name string) (state.Reader, error) {
 	return &reader{db: db, name: name}, nil
 }
 
+// ForLookups adapts a result of DB.State to a caller that reads many keys in no order. The new reader caches whole shards
+// once that pays. Any other reader is returned unchanged.
+func ForLookups(rows state.Reader) state.Reader {
+	if r, ok := rows.(*reader); ok {
+		return &reader{db: r.db, name: r.name, preloads: true}
+	}
+	return rows
+}
+
 type reader struct {
-	db   *DB
-	name string
+	db       *DB
+	name     string
+	preloads bool
 
 	measure     sync.Once
 	storedBytes int64
@@ -41,6 +51,13 @@ func (r *reader) size(t *table) int64 {
 func (r *reader) Get(ctx context.Context, key []byte) ([]byte, bool, error) {
 	value, ok, _, err := r.get(ctx, key)
 	return value, ok, err
+}
+
+// Prefetch loads the cached values of keys that are about to be read into the processor's cache.
+func (r *reader) Prefetch(keys [][]byte) {
+	if v := r.db.current.Load(); v != nil && v.states[r.name] != nil {
+		v.states[r.name].cache.Prefetch(keys)
+	}
 }
 
 // get is Get, and also reports whether it has fetched the answer from Pebble.
@@ -82,6 +99,17 @@ func (r *reader) get(ctx context.Context, key []byte) (value []byte, ok, fetched
 		}
 		if complete {
 			t.cache.FillKeys(shard, hashes, at, current)
+		}
+	}
+	if ok && r.preloads {
+		if rows := t.cache.CountFetch(shard); rows != nil {
+			complete, err := r.db.readShard(ctx, now, t, shard, rows.Add)
+			if err != nil {
+				return nil, false, false, err
+			}
+			if complete {
+				t.cache.FillAll(shard, rows, at, current)
+			}
 		}
 	}
 	return value, ok, true, nil

@@ -71,10 +71,16 @@ func (s storedState) ReadShard(ctx context.Context, shard int, take func(key, va
 		return 0, false, err
 	}
 	defer s.db.release(v)
-	prefix := s.prefix(shard)
+	complete, err := s.db.readShard(ctx, v, s.table, shard, take)
+	return v.number, complete, err
+}
+
+// readShard passes the stored rows of a shard to take until that returns false, and reports whether all were taken.
+func (db *DB) readShard(ctx context.Context, v *version, t *table, shard int, take func(key, value []byte) bool) (bool, error) {
+	prefix := appendShard(slices.Clone(t.prefix), shard)
 	it, err := rowSnapshotOf(v).NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: prefix, UpperBound: enc.PrefixEnd(prefix)})
 	if err != nil {
-		return 0, false, s.db.failedRead(err)
+		return false, db.failedRead(err)
 	}
 	complete := true
 	for valid := it.First(); valid; valid = it.Next() {
@@ -88,7 +94,7 @@ func (s storedState) ReadShard(ctx context.Context, shard int, take func(key, va
 	if it.Close() != nil {
 		complete = false
 	}
-	return v.number, complete, nil
+	return complete, nil
 }
 
 func (s storedState) HoldCommits() (inUse bool, release func()) {

@@ -38,6 +38,20 @@ type StageTask interface {
 	End() error
 }
 
+// LookupTask is a StageTask of a Lookup that can prepare for several rows at once.
+type LookupTask interface {
+	StageTask
+	// Expect takes the keys of the next calls of Row, which are valid only during this call. The executor may leave it
+	// out, so no result may depend on it.
+	Expect(keys [][]byte)
+}
+
+// Prefetcher is a state.Reader that can load the rows of several keys into the processor's cache at once.
+type Prefetcher interface {
+	// Prefetch takes keys that are about to be read. It does no I/O, and has no other effect.
+	Prefetch(keys [][]byte)
+}
+
 // PairTask is a StageTask that takes the results of a join without a copy. See PairEmitter.
 type PairTask interface {
 	StageTask

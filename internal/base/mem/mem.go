@@ -18,3 +18,6 @@ func Bytes[S ~string | ~[]byte](s S) []byte {
 	// Strings and slices both begin with a pointer to their bytes.
 	return unsafe.Slice(*(**byte)(unsafe.Pointer(&s)), len(s))
 }
+
+// PrefetchWord is Prefetch for a single word.
+func PrefetchWord(w *uint64) { Prefetch(unsafe.Slice((*byte)(unsafe.Pointer(w)), unsafe.Sizeof(*w))) }

@@ -1,6 +1,7 @@
 package vecop
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 
@@ -169,7 +170,7 @@ func (s *asOfStage) Row(key, b []byte) error {
 	}
 	version, err := versionAt(s.t.tc, s.table.Auxiliary.Name, s.table.Index.Name, key, at.Nanos())
 	if err == nil && version != nil {
-		err = s.decode(key, version)
+		err = s.decode(key, bytes.Clone(version))
 	}
 	switch {
 	case err != nil:

@@ -212,11 +212,22 @@ type shuffleStage struct {
 	orderKey    []byte        // and its order key, if the stage inherits it
 	timed       bool          // rows have an event time
 	identified  bool          // forwarded rows carry their identity
-	fields      []byte        // the memory of the latest rows' strings; it is replaced, never overwritten
+	fields      fieldMemory   // of the latest rows
 }
 
-// maxFieldsBytes is the usual size of shuffleStage.fields.
+// fieldMemory holds the strings of decoded values. It is replaced when it is full, and never overwritten.
+type fieldMemory []byte
+
+// maxFieldsBytes is the usual size of a fieldMemory.
 const maxFieldsBytes = 32 << 10
+
+func (m *fieldMemory) copy(b []byte) []byte {
+	if cap(*m)-len(*m) < len(b) {
+		*m = make([]byte, 0, max(len(b), min(4*cap(*m), maxFieldsBytes)))
+	}
+	*m = append(*m, b...)
+	return (*m)[len(*m)-len(b):]
+}
 
 func (c compiler) newShuffleStage(x *stages.Operator) *shuffleStage {
 	s, sh := c.newStage(x), shuffleOf(x)
@@ -228,11 +239,7 @@ func (c compiler) newShuffleStage(x *stages.Operator) *shuffleStage {
 
 // readFields decodes the carried fields of one side into the row.
 func (s *shuffleStage) readFields(side int, b []byte) (err error) {
-	if cap(s.fields)-len(s.fields) < len(b) {
-		s.fields = make([]byte, 0, max(len(b), min(4*cap(s.fields), maxFieldsBytes)))
-	}
-	s.fields = append(s.fields, b...)
-	b = s.fields[len(s.fields)-len(b):]
+	b = s.fields.copy(b)
 	for _, i := range s.carried[side] {
 		if s.row[i], b, err = value.ViewBinary(b); err != nil {
 			return err

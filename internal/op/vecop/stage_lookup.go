@@ -7,12 +7,12 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/aggcell"
-	"github.com/tridentd/tridentd/internal/base/keytable"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/stages"
+	"github.com/tridentd/tridentd/internal/op/lookup"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -26,9 +26,9 @@ type lookupStage struct {
 	latest bool  // the state holds rows, not the cells of aggregates
 
 	state   state.Reader
-	keys    keytable.Table // those that this task has looked up
-	found   []int          // for each, where its fields start in cached; -1 if the state has no such row
+	found   lookup.Cache[int] // where the fields of a key start in cached; -1 if the state has no such row
 	cached  []value.Value
+	strings fieldMemory // of cached
 	decoded []value.Value
 	bytes   int // the size of the cached keys and rows
 	// unfitAt has the values that cached has as nulls because they are unfit, by their index there.
@@ -68,18 +68,20 @@ func (s *lookupStage) End() error {
 const maxCachedBytes = 4 << 20
 
 func (s *lookupStage) forget() {
-	s.keys.Reset()
+	s.found.Reset()
 	clear(s.cached)
 	clear(s.unfitAt)
-	s.found = s.found[:0]
 	s.cached = s.cached[:0]
 	s.bytes = 0
 }
 
+// Expect implements plan.LookupTask.
+func (s *lookupStage) Expect(keys [][]byte) { s.found.Expect(keys, s.state) }
+
 // Row implements plan.StageTask.
 func (s *lookupStage) Row(key, deltas []byte) error {
 	if s.bytes > min(maxCachedBytes, s.t.tc.Space.Piece()) {
-		if err := s.flush(); err != nil { // the block refers to the keys
+		if err := s.flush(); err != nil { // the block keeps the rows in memory
 			return err
 		}
 		s.forget()
@@ -124,52 +126,56 @@ func (s *lookupStage) noteUnfitFields(start, n int) {
 
 // fields returns the wanted fields of the state's row for a key, and their index in cached. That is -1 if there is no
 // such row.
-func (s *lookupStage) fields(key []byte) (_ []value.Value, start int, _ error) {
-	if s.lookup.NullKeys.MatchesNothing(key) {
-		return nil, -1, nil
-	}
-	n := int(s.keys.Number(key))
-	if n == len(s.found) {
-		s.found = append(s.found, -1)
-		if err := s.load(n); err != nil {
+func (s *lookupStage) fields(key []byte) (_ []value.Value, start int, err error) {
+	e := s.found.Entry(key)
+	if !e.IsLoaded {
+		if e.Value, err = s.load(key); err != nil {
 			return nil, -1, err
 		}
+		e.IsLoaded = true
 	}
-	if s.found[n] < 0 {
+	if e.Value < 0 {
 		return nil, -1, nil
 	}
-	return s.cached[s.found[n]:][:len(s.wanted)], s.found[n], nil
+	return s.cached[e.Value:][:len(s.wanted)], e.Value, nil
 }
 
-// load reads the row of key n.
-func (s *lookupStage) load(n int) error {
-	key := s.keys.Key(n)
+// load reads the row of a key, and returns where its fields start in cached, or -1.
+func (s *lookupStage) load(key []byte) (start int, _ error) {
+	s.count(groupOverhead + len(key))
+	if s.lookup.NullKeys.MatchesNothing(key) {
+		return -1, nil
+	}
 	// The state is local, so there is no wait to cancel.
 	b, found, err := s.state.Get(context.Background(), key)
-	size := groupOverhead + len(key) + len(b) + value.Size*len(s.wanted)
-	s.bytes += size
-	s.t.tc.Built += size
+	s.count(len(b) + value.Size*len(s.wanted))
 	if err == nil && found && len(s.wanted) > 0 {
-		err = s.decode(key, b)
+		err = s.decode(s.strings.copy(key), s.strings.copy(b))
 	}
 	switch {
 	case err != nil:
-		return err
+		return -1, err
 	case !found:
 		if x := s.exchange; x.Guard != nil && x.In.KeepsFailures() {
 			s.t.countSent(plan.MissesOf(x.Slot), 1)
 		}
 		s.checkMiss(key)
-		return nil
+		return -1, nil
 	}
-	s.found[n] = len(s.cached)
+	start = len(s.cached)
 	for _, i := range s.wanted {
 		s.cached = append(s.cached, s.decoded[i])
 	}
-	return nil
+	return start, nil
 }
 
-// decode decodes a row of the state. Its values refer to key.
+// count accounts for bytes that the task keeps until it forgets its keys.
+func (s *lookupStage) count(bytes int) {
+	s.bytes += bytes
+	s.t.tc.Built += bytes
+}
+
+// decode decodes a row of the state. Its values refer to key and b.
 func (s *lookupStage) decode(key, b []byte) (err error) {
 	if s.decoded, err = viewKey(s.decoded[:0], key); err != nil {
 		return err
@@ -188,7 +194,7 @@ func (s *lookupStage) decode(key, b []byte) (err error) {
 // decodeValues appends the values of a table's row, which load caches next. An unfit value becomes null.
 func (s *lookupStage) decodeValues(b []byte) error {
 	for len(b) > 0 {
-		v, rest, err := value.DecodeBinary(b)
+		v, rest, err := value.ViewBinary(b)
 		if err != nil {
 			unfit, is := errors.AsType[*value.UnfitError](err)
 			if !is {

@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/keysort"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -166,6 +167,7 @@ func (s *Stages) readers(batches []Overlays, reads *int64) func(name string) sta
 		if v, err := s.viewOf(name, batches); err != nil {
 			readers[name] = failedReader{err}
 		} else {
+			v.base = pebblestate.ForLookups(v.base)
 			readers[name] = countingReader{v, reads}
 		}
 		return readers[name]

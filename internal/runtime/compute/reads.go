@@ -1,6 +1,10 @@
 package compute
 
-import "context"
+import (
+	"context"
+
+	"github.com/tridentd/tridentd/internal/plan"
+)
 
 // This file counts the reads of a batch: see Span.Reads. Each goroutine has a counter of its own.
 
@@ -14,6 +18,13 @@ type countingReader struct {
 func (r countingReader) Get(ctx context.Context, key []byte) ([]byte, bool, error) {
 	*r.reads++
 	return r.rows.Get(ctx, key)
+}
+
+// Prefetch implements plan.Prefetcher.
+func (r countingReader) Prefetch(keys [][]byte) {
+	if p, ok := r.rows.base.(plan.Prefetcher); ok {
+		p.Prefetch(keys)
+	}
 }
 
 // readNode reads a row of the exchange's own state that belongs to no single key.

@@ -364,29 +364,6 @@ func (w *shardWorker) beginStage(tc *plan.TaskContext) error {
 	return w.stage.Begin(tc)
 }
 
-// HandInOrder gives a stage the deltas of one task as they were added. The meter may be nil.
-func HandInOrder(meter *effort.Meter, stage plan.StageTask, in *plan.Deltas) error {
-	for _, run := range in.Runs() {
-		c := run.Read(0)
-		for c.Next() {
-			meter.Examine(1)
-			if err := stage.Row(c.Key, c.Value); err != nil {
-				return err
-			}
-		}
-		if err := c.Err(); err != nil {
-			return err
-		}
-	}
-	for _, d := range in.InOrder() {
-		meter.Examine(1)
-		if err := stage.Row(in.Key(&d), in.Value(&d)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // merging holds the settings of a plan.Shuffle or a plan.Fold.
 type merging struct {
 	merge     plan.MergeFunc

@@ -67,6 +67,19 @@ func (b *Budget) resize(had, want int64) int64 {
 	}
 }
 
+// tryResize changes a shard's share from had to want bytes, and returns false instead if that would exceed the limit.
+func (b *Budget) tryResize(had, want int64) bool {
+	for {
+		used := b.used.Load()
+		if used-had+want > b.limit.Load() {
+			return false
+		}
+		if b.used.CompareAndSwap(used, used-had+want) {
+			return true
+		}
+	}
+}
+
 type cacheShard struct {
 	mu sync.Mutex
 	// While the shard is resident, values and keys are empty.
@@ -77,10 +90,14 @@ type cacheShard struct {
 	// unread counts the values that commits have added since a read last found one. Beyond maxUnread, as in a bulk load,
 	// commits add no more.
 	unread  int
+	hasHit  bool // some read has found a value
 	values  valueLog
 	keys    keyFilter
 	gaps    []Gap      // sorted; replaced, never modified
 	indexed batch.Txid // the last commit that has written rows of an index
+
+	// fetches counts the rows that lookups have read from the store. The next preload waits until it is fetchesDue.
+	fetches, fetchesDue int
 }
 
 // New returns an empty cache.
@@ -108,6 +125,7 @@ func (c *Cache) Get(shard int, key []byte) (value []byte, found bool, at uint64)
 	value, found = s.values.get(c.budget, hash, key)
 	if value != nil {
 		s.unread = 0
+		s.hasHit = true
 	}
 	if !found {
 		c.missed(s, 1)
@@ -128,6 +146,7 @@ func (c *Cache) Fill(shard int, key, value []byte, at uint64, current func() boo
 	s.values.put(c.budget, xxhash.Sum64(key), key, value)
 	if value != nil {
 		s.unread = 0
+		s.hasHit = true
 		return 0
 	}
 	// The hashes alone must not exceed the budget.
@@ -154,7 +173,8 @@ func (c *Cache) FillKeys(shard int, hashes []uint64, at uint64, current func() b
 // are cached when they are read. Many never are, and each would evict many small ones.
 const largeValue = 2 << 10
 
-// maxUnread bounds cacheShard.unread. A commit that begins below it caches all its values.
+// maxUnread bounds cacheShard.unread. A commit that begins below it caches all its values, unless no read of the shard has
+// ever found one.
 const maxUnread = 128
 
 // Commit applies what a batch has written. It must follow the publication of the version with the given number, and the
@@ -193,7 +213,7 @@ func (c *Cache) commitShard(number uint64, shard int, dropped [][]byte, writes [
 	if len(dropped) > 0 {
 		s.values.dropPrefixes(dropped)
 	}
-	unwanted := s.unread >= maxUnread
+	unwanted := s.unread >= maxUnread || !s.hasHit && len(writes) > maxUnread
 	s.unread = min(s.unread+len(writes), maxUnread)
 	for i := range writes {
 		w := &writes[i]

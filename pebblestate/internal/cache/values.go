@@ -43,6 +43,13 @@ func logEntry(log []byte, at int) (flags uint32, key, value []byte, end int) {
 	return flags, log[at+entryHeader : keyEnd], log[keyEnd:end:end], end
 }
 
+// appendEntry appends an entry. flags includes the length of the key.
+func appendEntry(log []byte, flags uint32, key, value []byte) []byte {
+	log = binary.LittleEndian.AppendUint32(log, flags)
+	log = binary.LittleEndian.AppendUint32(log, uint32(len(value)))
+	return append(append(log, key...), value...)
+}
+
 // home returns the slot at which the search for a hash starts.
 func (l *valueLog) home(hash uint64) int { return int(hash >> 32 * uint64(len(l.slots)) >> 32) }
 
@@ -122,9 +129,8 @@ func (l *valueLog) add(slot int, hash uint64, key, value []byte) {
 	if l.slots[slot] == 0 {
 		l.filled++
 	}
-	l.log = binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint32(l.log, flags), uint32(len(value)))
-	l.slots[slot] = hash>>32<<32 | uint64(len(l.log))
-	l.log = append(append(l.log, key...), value...)
+	l.slots[slot] = hash>>32<<32 | uint64(len(l.log)+entryHeader)
+	l.log = appendEntry(l.log, flags, key, value)
 	l.live, l.count = l.live+entryHeader+len(key)+len(value), l.count+1
 }
 
@@ -180,8 +186,13 @@ func (l *valueLog) move(b *Budget, size int) {
 	slots, log := uint64(2*(was.count+1)), uint64(was.live+size)
 	slots = uint64(l.share) * slots / (log + slots*slotBytes)
 	l.slots, l.log = make([]uint64, slots), make([]byte, 0, uint64(l.share)-slots*slotBytes)
-	for from < len(was.log) {
-		flags, key, value, end := logEntry(was.log, from)
+	l.addAll(was.log[from:])
+}
+
+// addAll adds the live entries of another log. They must fit, and their keys must be new.
+func (l *valueLog) addAll(log []byte) {
+	for from := 0; from < len(log); {
+		flags, key, value, end := logEntry(log, from)
 		from = end
 		if flags&entryDead != 0 {
 			continue
