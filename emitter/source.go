@@ -35,7 +35,7 @@ type Env struct {
 	// OrderMatters is set if a result depends on the order of the source's records, as the rows of a table do. If its
 	// partitions follow each other, as daily files do, the emitter should then plan them in that order.
 	OrderMatters bool
-	// Pacer, if not nil, lets a source that polls a server fetch only once for each batch.
+	// Pacer, if not nil, lets a source fetch only once for each batch.
 	Pacer Pacer
 	// Upsert is set for a sink that mirrors an updating stream. A batch then has at most one record for each key, and
 	// the order of its records has no meaning.

@@ -30,6 +30,7 @@ type Emitter struct {
 	ready  chan struct{}
 	// gathering is set while signals on ready are held back.
 	gathering atomic.Bool
+	pacer     emitter.Pacer // may be nil
 	// aligned is emitter.Env.Aligned. All files that have records are then open, and each may read one block ahead.
 	aligned bool
 	idle    time.Duration // emitter.Env.Idle
@@ -74,6 +75,7 @@ type Emitter struct {
 	err      error
 	closed   bool
 	oldDirs  map[string][]string // by log: the other directories that have its rotated files
+	grown    []*partition        // those that notifications have woken since the last call of rest
 	doubts   []doubt             // see findDoubts
 
 	warned struct{ header, crowded, link, hardLink bool }
@@ -103,7 +105,7 @@ func newEmitter(id string, r *reading, env emitter.Env) *Emitter {
 		id: id, source: r, dir: env.Dir, log: env.Logger, ready: make(chan struct{}, 1), aligned: env.Aligned,
 		recorded: map[batch.Partition]string{}, parts: map[batch.Partition]*partition{}, polled: make(chan struct{}),
 		begun: map[string]bool{}, idle: env.Idle, pinned: map[*partition]*os.File{}, oldDirs: map[string][]string{},
-		unbegun: map[string]time.Time{},
+		unbegun: map[string]time.Time{}, pacer: env.Pacer,
 	}
 	e.inOrder = env.OrderMatters && !env.Aligned // a transaction needs all its files at once
 	e.work.L = &e.mu

@@ -100,7 +100,7 @@ func (n *notifier) act() {
 // check wakes the notified files that have grown, and requests a listing if new files may have appeared.
 func (n *notifier) check(now time.Time) {
 	paths, missed := n.watcher.Take()
-	others := n.e.wakeGrownAmong(paths)
+	others := n.e.wakeGrownAmong(paths, n.rest)
 	if missed || slices.ContainsFunc(others, n.concerns) {
 		n.schedule.wantListing(now)
 	}
@@ -244,8 +244,8 @@ func (e *Emitter) listNotified() []found {
 }
 
 // wakeGrownAmong wakes the files at the given paths, which are sorted, if they have grown. It returns the paths that are
-// not those of a file that is being read, or that now name another file.
-func (e *Emitter) wakeGrownAmong(paths []string) (others []string) {
+// not those of a file that is being read, or that now name another file. then is as for gather.
+func (e *Emitter) wakeGrownAmong(paths []string, then func()) (others []string) {
 	known := make([]*partition, len(paths))
 	e.mu.Lock()
 	for _, f := range e.order {
@@ -263,7 +263,8 @@ func (e *Emitter) wakeGrownAmong(paths []string) (others []string) {
 		e.mu.Lock()
 		same := info != nil && (f.info == nil || os.SameFile(info, f.info) && info.Size() >= f.info.Size())
 		if same {
-			e.gather()
+			e.gather(then)
+			e.noteGrowth(f, info)
 			e.wakeGrown(f, info)
 		} else {
 			others = append(others, paths[i])
@@ -277,14 +278,15 @@ func (e *Emitter) wakeGrownAmong(paths []string) (others []string) {
 const gatherTime = 2 * time.Millisecond
 
 // gather holds back the emitter's signals for a moment. A writer often appends several pieces, or to the files of
-// several sources. They then share a batch, instead of each starting its own.
-func (e *Emitter) gather() {
+// several sources. They then share a batch, instead of each starting its own. then is called after the signal.
+func (e *Emitter) gather(then func()) {
 	if !e.gathering.CompareAndSwap(false, true) {
 		return
 	}
 	time.AfterFunc(gatherTime, func() { // clock: only the choice of ranges depends on it, and the ledger records those
 		e.gathering.Store(false)
 		e.signal()
+		then()
 	})
 }
 

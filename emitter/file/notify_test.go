@@ -227,7 +227,7 @@ func TestOnlyTheSourcesPathsCauseListings(t *testing.T) {
 	for name, want := range map[string]bool{
 		"app.log": false, "other.txt": false, "in/a/b.tmp": false, "new.log": true, "in": true, "in/a": true, "in/a/b": true,
 	} {
-		if got := slices.ContainsFunc(r.em.wakeGrownAmong([]string{d.path(name)}), n.concerns); got != want {
+		if got := slices.ContainsFunc(r.em.wakeGrownAmong([]string{d.path(name)}, n.rest), n.concerns); got != want {
 			t.Errorf("a listing after a change of %s: %t, want %t", name, got, want)
 		}
 	}
@@ -270,10 +270,10 @@ func TestSignalsWaitForTheEndOfGathering(t *testing.T) {
 		e := &Emitter{ready: make(chan struct{}, 1)}
 		for range 2 {
 			start := time.Now()
-			e.gather()
+			e.gather(func() {})
 			e.signal()
 			time.Sleep(gatherTime / 2)
-			e.gather() // a writer that continues does not extend the wait
+			e.gather(func() {}) // a writer that continues does not extend the wait
 			<-e.Ready()
 			if waited := time.Since(start); waited != gatherTime {
 				t.Fatalf("the signal came after %v", waited)

@@ -34,11 +34,14 @@ type Watcher struct {
 	mu      sync.Mutex // guards the fields below; no other lock is taken under it
 	pending map[string]bool
 	missed  bool
+	muted   map[string]bool // by path: whether it has been written since it was muted
 }
 
 // New returns a Watcher that watches nothing yet.
 func New() *Watcher {
-	return &Watcher{changed: make(chan struct{}, 1), watched: map[string]*watch{}, pending: map[string]bool{}}
+	return &Watcher{
+		changed: make(chan struct{}, 1), watched: map[string]*watch{}, pending: map[string]bool{}, muted: map[string]bool{},
+	}
 }
 
 // Watch replaces the set of watched paths. It follows symbolic links, and skips paths that do not exist. A path that has
@@ -60,6 +63,40 @@ func (w *Watcher) Take() (paths []string, missed bool) {
 	clear(w.pending)
 	w.missed = false
 	return paths, missed
+}
+
+// Mute holds back the reports of writes to some paths until unmute is called, which makes frequent writes cheap. The
+// paths are as Take returns them. Any goroutine may call it.
+func (w *Watcher) Mute(paths []string) (unmute func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, path := range paths {
+		if _, isMuted := w.muted[path]; !isMuted {
+			w.muted[path] = false
+		}
+	}
+	return func() {
+		for _, path := range paths {
+			w.mu.Lock()
+			isWritten := w.muted[path]
+			delete(w.muted, path)
+			w.mu.Unlock()
+			if isWritten {
+				w.report(path)
+			}
+		}
+	}
+}
+
+// holdsBack reports whether a path is muted, and then records that it has been written.
+func (w *Watcher) holdsBack(path string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	_, isMuted := w.muted[path]
+	if isMuted {
+		w.muted[path] = true
+	}
+	return isMuted
 }
 
 // Close ends all watches.

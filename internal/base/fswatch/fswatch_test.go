@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+
+	"github.com/fsnotify/fsnotify"
 )
 
 func must(t *testing.T, err error) {
@@ -50,6 +52,33 @@ func TestWatchersShareAFileUnderTheirOwnNames(t *testing.T) {
 	b.Close()
 	if shared.queue != nil {
 		t.Error("the queue is open although nothing is watched")
+	}
+}
+
+func TestMutedWritesAreReportedAfterwards(t *testing.T) {
+	muted, other := filepath.Join(t.TempDir(), "muted"), filepath.Join(t.TempDir(), "other")
+	must(t, os.WriteFile(muted, nil, 0o600))
+	must(t, os.WriteFile(other, nil, 0o600))
+	w := watching(t, muted)
+	_, err := w.Watch([]string{muted, other})
+	must(t, err)
+	unmute := w.Mute([]string{muted})
+	write := fsnotify.Event{Name: w.watched[muted].path, Op: fsnotify.Write}
+	if !shared.deliver(write) || len(w.Changed()) > 0 {
+		t.Error("a muted write was reported")
+	}
+	if shared.deliver(fsnotify.Event{Name: w.watched[other].path, Op: fsnotify.Write}) {
+		t.Error("a write to another file was muted")
+	}
+	await(w, other)
+	if shared.deliver(fsnotify.Event{Name: write.Name, Op: fsnotify.Rename}) {
+		t.Error("a rename was muted")
+	}
+	await(w, muted)
+	unmute()
+	await(w, muted)
+	if shared.deliver(write) {
+		t.Error("the file is still muted")
 	}
 }
 

@@ -141,7 +141,8 @@ func (h *hub) unsubscribe(s subscriber) {
 }
 
 // After each eventsPerPause events, dispatch waits until pause has passed since the first of them. That bounds what a
-// busy directory costs. Meanwhile the system merges repeated events, or drops them and reports an overflow.
+// busy directory costs. It also waits after an event that is muted. Meanwhile the system merges repeated events, or drops
+// them and reports an overflow.
 const (
 	eventsPerPause = 128
 	pause          = 10 * time.Millisecond
@@ -151,13 +152,13 @@ const (
 func (h *hub) dispatch(queue *fsnotify.Watcher) {
 	for {
 		began := time.Now()
-		for range eventsPerPause {
+		for events, isMuted := 0, false; events < eventsPerPause && !isMuted; events++ {
 			select {
 			case event, open := <-queue.Events:
 				if !open {
 					return
 				}
-				h.deliver(event)
+				isMuted = h.deliver(event)
 			case _, open := <-queue.Errors:
 				if !open {
 					return
@@ -169,9 +170,19 @@ func (h *hub) dispatch(queue *fsnotify.Watcher) {
 	}
 }
 
-// deliver reports an event to those who watch its path or its directory.
-func (h *hub) deliver(event fsnotify.Event) {
+// deliver reports an event to those who watch its path or its directory. isMuted says that one of them has muted
+// it, and that none has been notified.
+func (h *hub) deliver(event fsnotify.Event) (isMuted bool) {
 	path := filepath.Clean(event.Name)
+	isReported := false
+	report := func(w *Watcher, name string) {
+		if event.Op == fsnotify.Write && w.holdsBack(name) {
+			isMuted = true
+			return
+		}
+		isReported = true
+		w.report(name)
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if at := h.watches[path]; at != nil {
@@ -179,14 +190,15 @@ func (h *hub) deliver(event fsnotify.Event) {
 			at.info = nil // a new file may get the same inode number
 		}
 		for s := range at.subscribers {
-			s.watcher.report(s.name)
+			report(s.watcher, s.name)
 		}
 	}
 	if at := h.watches[filepath.Dir(path)]; at != nil {
 		for s := range at.subscribers {
-			s.watcher.report(filepath.Join(s.name, filepath.Base(path)))
+			report(s.watcher, filepath.Join(s.name, filepath.Base(path)))
 		}
 	}
+	return isMuted && !isReported
 }
 
 // overflowed handles the loss of events, which may have included the end of any watch.
