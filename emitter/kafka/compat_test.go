@@ -106,7 +106,7 @@ func TestMessageFormatsBeforeRecordBatches(t *testing.T) {
 		var got []record
 		var d decoder
 		for i := range p.segments {
-			if err := d.decode(batch.Partition{}, &p.segments[i], from, p.next, func(c *batch.Chunk) error {
+			if err := d.decodeAlone(batch.Partition{}, &p.segments[i], from, p.next, func(c *batch.Chunk) error {
 				for _, r := range c.Records {
 					got = append(got, record{r.Offset, r.Timestamp, string(r.Value)})
 				}

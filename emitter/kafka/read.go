@@ -31,6 +31,7 @@ func (e *Emitter) Read(ctx context.Context, r batch.Range, yield func(*batch.Chu
 	defer func() {
 		clear(s.segs)
 		s.segs = s.segs[:0]
+		s.dec.held = heldRecords{} // after a failure
 		scratches.Put(s)
 	}()
 	if p := e.partition(r.Partition); p != nil {
@@ -50,7 +51,7 @@ func (e *Emitter) Read(ctx context.Context, r batch.Range, yield func(*batch.Chu
 					return err
 				}
 			}
-			return nil
+			return s.dec.flush(yield)
 		}
 	}
 	return e.replay.read(ctx, r, &s.dec, yield)
@@ -380,7 +381,7 @@ func (y *replayer) decode(r batch.Range, segs []segment, dec *decoder, yield fun
 			y.note(r.Partition, s.base, dec.cut)
 		}
 	}
-	return nil
+	return dec.flush(yield)
 }
 
 // locate finds the leader of r's partition, and makes sure that the topic is the one that r was read from.

@@ -355,6 +355,10 @@ func (s *segment) time(delta int64) int64 {
 // chunkRecords is the maximum number of records in a chunk.
 const chunkRecords = 2048
 
+// chunkBytes is the size up to which segments share a chunk. Under live input, a segment has only a few records, and
+// each chunk has a fixed cost in every step of the pipeline.
+const chunkBytes = 128 << 10
+
 // prefetchBytes is how far ahead of the decoder its data is loaded into the processor's cache. Each record's length
 // locates the next, so without that every record would wait for memory.
 const prefetchBytes = 2 << 10
@@ -365,12 +369,22 @@ type decoder struct {
 	records []batch.Record
 	headers []batch.Header
 	cut     cut // where the last decode stopped inside its segment; unchanged if it came to the segment's end
+	held    heldRecords
 }
 
-// decode passes the records of s with offsets in [start, end) to yield.
+// heldRecords counts what a decoder has collected for its next chunk.
+type heldRecords struct{ records, headers, bytes int }
+
+// decode passes the records of s with offsets in [start, end) to yield. It holds the last ones back for the next
+// segment's chunk, so the caller must end with flush, and s must stay valid until then.
 func (d *decoder) decode(p batch.Partition, s *segment, start, end int64, yield func(*batch.Chunk) error) error {
 	if s.data == nil {
 		return nil
+	}
+	if d.held.bytes+len(s.data) > chunkBytes {
+		if err := d.flush(yield); err != nil {
+			return err
+		}
 	}
 	if d.records == nil {
 		d.records = make([]batch.Record, chunkRecords)
@@ -378,8 +392,8 @@ func (d *decoder) decode(p batch.Partition, s *segment, start, end int64, yield 
 	recs := d.records
 	at := s.before(start)
 	r := reader{in: s.data, pos: at.pos}
-	n := 0
-	nh := 0
+	n := d.held.records
+	nh := d.held.headers
 	loaded := 0
 	for i, last := at.index, s.base-1; i < s.count; i++ {
 		pos := r.pos
@@ -419,13 +433,20 @@ func (d *decoder) decode(p batch.Partition, s *segment, start, end int64, yield 
 		}
 		n++
 	}
-	if n == 0 {
-		return nil
-	}
-	return d.pass(n, yield)
+	d.held = heldRecords{records: n, headers: nh, bytes: d.held.bytes + len(s.data)}
+	return nil
+}
+
+// flush passes on the records that decode has held back.
+func (d *decoder) flush(yield func(*batch.Chunk) error) error {
+	return d.pass(d.held.records, yield)
 }
 
 func (d *decoder) pass(n int, yield func(*batch.Chunk) error) error {
+	d.held = heldRecords{}
+	if n == 0 {
+		return nil
+	}
 	d.chunk.Records = d.records[:n]
 	return yield(&d.chunk)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"math"
+	"slices"
 	"testing"
 
 	"github.com/klauspost/compress/gzip"
@@ -82,6 +83,40 @@ func (f fakeBatch) encode() []byte {
 	binary.BigEndian.PutUint32(raw[atLength:], uint32(len(raw)-atEpoch))
 	binary.BigEndian.PutUint32(raw[atCRC:], crc32.Checksum(raw[atAttributes:], castagnoli))
 	return raw
+}
+
+// decodeAlone decodes a segment into chunks of its own.
+func (d *decoder) decodeAlone(p batch.Partition, s *segment, start, end int64, yield func(*batch.Chunk) error) error {
+	if err := d.decode(p, s, start, end, yield); err != nil {
+		return err
+	}
+	return d.flush(yield)
+}
+
+func TestSmallRecordBatchesShareAChunk(t *testing.T) {
+	const batches = 3000
+	// Padding makes a segment larger without adding records.
+	for size, want := range map[int][]int{32: {chunkRecords, batches - chunkRecords}, 128: {1024, 1024, 952}} {
+		var d decoder
+		var got []int
+		count := func(c *batch.Chunk) error {
+			got = append(got, len(c.Records))
+			return nil
+		}
+		for i := range int64(batches) {
+			s, err := new(fetched).segment(fakeBatch{first: i, deltas: []int64{0}}.encode(), i, kgo.DefaultDecompressor())
+			if err != nil {
+				t.Fatal(err)
+			}
+			s.data = append(s.data, make([]byte, size-len(s.data))...)
+			if err := d.decode(batch.Partition{}, &s, 0, batches, count); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := d.flush(count); err != nil || !slices.Equal(got, want) {
+			t.Errorf("segments of %d bytes give chunks of %v, want %v; error %v", size, got, want, err)
+		}
+	}
 }
 
 // genResponse draws a log with gaps, transactions and markers, as a fetch returns it.
@@ -178,21 +213,25 @@ func TestParseLikeClient(t *testing.T) {
 			}
 			var d decoder
 			n, last := int64(0), batch.NoEpoch
+			compare := func(c *batch.Chunk) error {
+				for j := range c.Records {
+					if i == len(want.Records) {
+						t.Fatalf("a record too many, at %d", c.Records[j].Offset)
+					}
+					sameRecord(t, &c.Records[j], want.Records[i])
+					i++
+					n++
+				}
+				return nil
+			}
 			for _, s := range b.view(nil, at, end) {
 				last = s.epoch
-				if err := d.decode(batch.Partition{}, &s, at, end, func(c *batch.Chunk) error {
-					for j := range c.Records {
-						if i == len(want.Records) {
-							t.Fatalf("a record too many, at %d", c.Records[j].Offset)
-						}
-						sameRecord(t, &c.Records[j], want.Records[i])
-						i++
-						n++
-					}
-					return nil
-				}); err != nil {
+				if err := d.decode(batch.Partition{}, &s, at, end, compare); err != nil {
 					t.Fatal(err)
 				}
+			}
+			if err := d.flush(compare); err != nil {
+				t.Fatal(err)
 			}
 			if limit.Records > 0 && n > limit.Records {
 				t.Fatalf("%d records, the limit is %d", n, limit.Records)
@@ -269,7 +308,7 @@ func TestParseDamage(t *testing.T) {
 			t.Errorf("a garbled batch was planned to %d, want whole", end)
 		}
 		var d decoder
-		err = d.decode(part("t", 0), &got.segments[0], 5, end, func(*batch.Chunk) error { return nil })
+		err = d.decodeAlone(part("t", 0), &got.segments[0], 5, end, func(*batch.Chunk) error { return nil })
 		if batch.CodeOf(err) != batch.CodeBadRecord || batch.KindOf(err) != batch.Permanent {
 			t.Errorf("decode: %v", err)
 		}
@@ -300,7 +339,7 @@ func FuzzParse(f *testing.F) {
 				t.Fatalf("no range at %d of %d", at, got.next)
 			}
 			for _, s := range b.view(nil, at, end) {
-				if d.decode(batch.Partition{}, &s, at, end, func(*batch.Chunk) error { return nil }) != nil {
+				if d.decodeAlone(batch.Partition{}, &s, at, end, func(*batch.Chunk) error { return nil }) != nil {
 					return
 				}
 			}
