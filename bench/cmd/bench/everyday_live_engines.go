@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
-	"syscall"
 	"time"
 
 	"github.com/tridentd/tridentd/bench/internal/everyday"
@@ -32,7 +31,7 @@ type footprint struct {
 
 func footprintOf(processes ...*child) (f footprint, _ error) {
 	for _, p := range processes {
-		cpu, cpuErr := processorTime(p.cmd.Process.Pid)
+		cpu, cpuErr := exactTime(p.cmd.Process.Pid)
 		memory, memoryErr := peakMemory(p.cmd.Process.Pid)
 		if err := errors.Join(cpuErr, memoryErr); err != nil {
 			return f, fmt.Errorf("%w\n%s", err, tail(p.log))
@@ -113,8 +112,8 @@ func (l *lane) startLiveFlink(ctx context.Context) error {
 	})
 }
 
-func (e liveFlink) suspend() error { return e.cmd.Process.Signal(syscall.SIGSTOP) }
-func (e liveFlink) resume() error  { return e.cmd.Process.Signal(syscall.SIGCONT) }
+func (e liveFlink) suspend() error { return suspendProcess(e.cmd.Process) }
+func (e liveFlink) resume() error  { return resumeProcess(e.cmd.Process) }
 
 // footprint leaves out the JVM's compilers, whose work would end after a longer warm-up.
 func (e liveFlink) footprint() (footprint, error) {

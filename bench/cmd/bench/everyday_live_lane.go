@@ -85,7 +85,7 @@ func (l *lane) measure(ctx context.Context, round int) error {
 	r.Program = l.name
 	r.Round = round
 	l.samples = append(l.samples, r)
-	l.say("%-16s round %d: %.1f %% of a core, and %.1f %% in the broker; others took %.0f %% of the machine",
+	l.say("%-16s round %d: %.2f %% of a core, and %.1f %% in the broker; others took %.0f %% of the machine",
 		l.name, round, 100*r.CPU/r.Seconds, 100*r.Servers/r.Seconds, 100*r.Other)
 	if l.probe == nil {
 		return nil
