@@ -177,6 +177,8 @@ func (t *Totals) floatSum() float64 {
 		return math.Inf(1)
 	case minus:
 		return math.Inf(-1)
+	case t.floats.sum.mantissa.Sign() == 0: // as in each sum of other numbers, which then needs no allocation
+		return 0
 	}
 	f, _ := t.floats.sum.float().Float64()
 	return f

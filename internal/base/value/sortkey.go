@@ -58,11 +58,18 @@ func appendSortNumber(dst []byte, v Value) []byte {
 // nearestFloat returns the float that is nearest to d, and -1, 0 or 1 as d is less than, equal to or greater than it.
 func nearestFloat(d decimal.Decimal) (f float64, side int) {
 	const exactInt, exactPower = 1 << 53, 22 // floats hold integers and powers of ten up to these
-	if coef, exp, ok := d.Small(); ok && -exactInt <= coef && coef <= exactInt && -exactPower <= exp && exp <= 0 {
+	coef, exp, isSmall := d.Small()
+	switch {
+	case !isSmall || coef < -exactInt || coef > exactInt || exp < -exactPower || exp > exactPower:
+		f = d.Float64()
+		return f, compareNumbers(DecimalOf(d), FloatOf(f))
+	case exp > 0: // a multiple of ten
+		power := math.Pow10(int(exp))
+		f = float64(coef) * power
+		return f, compareFloats(math.FMA(float64(coef), power, -f), 0)
+	default:
 		power := math.Pow10(int(-exp))
 		f = float64(coef) / power
 		return f, compareFloats(0, math.FMA(f, power, -float64(coef)))
 	}
-	f = d.Float64()
-	return f, compareNumbers(DecimalOf(d), FloatOf(f))
 }
