@@ -62,6 +62,9 @@ func (p *planner) chooseDrain(ctx context.Context, b *batch.Batch) (bool, error)
 	if err != nil {
 		return false, err
 	}
+	if len(open) == 0 {
+		p.nothingOpenAt.Store(new(head.Txid))
+	}
 	for i := range open { // future rows stay open, because the watermark would otherwise make all later input late
 		open[i].Until = open[i].Drained
 	}
@@ -87,6 +90,9 @@ func (p *planner) chooseDrain(ctx context.Context, b *batch.Batch) (bool, error)
 // StillOpen lists what the last committed batch has left open, and what holds it. No batch may be in flight.
 func (x *Executor) StillOpen(ctx context.Context) ([]OpenWindows, error) {
 	head, _ := x.line.state()
+	if at := x.planner.nothingOpenAt.Load(); at != nil && *at == head.Txid { // finding that has taken a scan
+		return nil, nil
+	}
 	states, err := x.program.OpenStates(ctx, x.db(), head, head.Clock)
 	if err != nil || len(states) == 0 {
 		return nil, err

@@ -49,6 +49,8 @@ type planner struct {
 	firstBatch firstBatch
 	// Under Config.OnDrained, draining is set once the end offsets have committed, and drained once nothing is open.
 	draining, drained atomic.Bool
+	// nothingOpenAt is a txid after which a drain has found nothing open, not even future rows, or nil.
+	nothingOpenAt atomic.Pointer[batch.Txid]
 	// idleBatch is the txid that awaitsIdleBatch has asked for, or 0.
 	idleBatch atomic.Uint64
 
