@@ -175,15 +175,19 @@ func (t *liveTrial) warmUp(ctx context.Context, lanes []*lane) error {
 
 // summarize adds the lane's runs and medians to the report, and compares its delays with those of the first lane.
 func (l *lane) summarize(scenario string, first *lane) {
-	var own, broker []float64
+	var own, broker, batches []float64
 	for _, r := range l.samples {
 		r.Scenario = scenario
 		l.report.Runs = append(l.report.Runs, r)
 		own = append(own, 100*r.CPU/r.Seconds)
 		broker = append(broker, 100*r.Servers/r.Seconds)
+		batches = append(batches, float64(r.Batches)/r.Seconds)
 	}
 	l.figure(scenario, l.name+": CPU", median(own), "% of a core")
 	l.figure(scenario, l.name+": CPU of the broker", median(broker), "% of a core")
+	if l.binary != "" {
+		l.figure(scenario, l.name+": batches", median(batches), "a second")
+	}
 	for _, name := range slices.Sorted(maps.Keys(l.delays)) {
 		delay := median(l.delays[name])
 		l.figure(scenario, l.name+": "+name, delay, "ms")

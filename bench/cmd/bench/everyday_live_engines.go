@@ -18,7 +18,7 @@ type liveEngine interface {
 	// suspend keeps the engine from disturbing the turns of others, until resume.
 	suspend() error
 	resume() error
-	footprint() (footprint, error)
+	footprint(ctx context.Context) (footprint, error)
 	end(ctx context.Context) error
 }
 
@@ -27,6 +27,7 @@ type footprint struct {
 	cpu        time.Duration // without compiling
 	compiling  time.Duration // of a JVM
 	peakMemory int64
+	batches    int64 // of tridentd
 }
 
 func footprintOf(processes ...*child) (f footprint, _ error) {
@@ -63,9 +64,18 @@ func (l *lane) startLiveTridentd(ctx context.Context) error {
 	return c.launchWith(ctx, fmt.Sprintf("%s-%d-%s", l.job.Name, l.rate, filepath.Base(l.binary)), workers, env, args...)
 }
 
-func (liveTridentd) suspend() error                  { return nil }
-func (liveTridentd) resume() error                   { return nil }
-func (e liveTridentd) footprint() (footprint, error) { return footprintOf(e.workers...) }
+func (liveTridentd) suspend() error { return nil }
+func (liveTridentd) resume() error  { return nil }
+
+func (e liveTridentd) footprint(ctx context.Context) (footprint, error) {
+	f, err := footprintOf(e.workers...)
+	if err != nil {
+		return f, err
+	}
+	_, st, err := e.committed(ctx)
+	f.batches = int64(st.Committed)
+	return f, err
+}
 
 // end leaves the files, the input and the output to the lane. It removes only the topics of a cluster.
 func (e liveTridentd) end(ctx context.Context) error {
@@ -116,7 +126,7 @@ func (e liveFlink) suspend() error { return suspendProcess(e.cmd.Process) }
 func (e liveFlink) resume() error  { return resumeProcess(e.cmd.Process) }
 
 // footprint leaves out the JVM's compilers, whose work would end after a longer warm-up.
-func (e liveFlink) footprint() (footprint, error) {
+func (e liveFlink) footprint(context.Context) (footprint, error) {
 	f, err := footprintOf(e.child)
 	if err != nil {
 		return f, err

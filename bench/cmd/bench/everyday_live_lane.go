@@ -101,11 +101,11 @@ type reading struct {
 	at     time.Time
 }
 
-func (l *lane) read() (r reading, err error) {
+func (l *lane) read(ctx context.Context) (r reading, err error) {
 	if r.usage, err = l.usage(os.Getpid()); err != nil {
 		return r, err
 	}
-	r.engine, err = l.engine.footprint()
+	r.engine, err = l.engine.footprint(ctx)
 	r.own += r.engine.cpu + r.engine.compiling
 	r.orders = l.feed.sent()
 	r.at = time.Now()
@@ -113,14 +113,14 @@ func (l *lane) read() (r reading, err error) {
 }
 
 func (l *lane) sample(ctx context.Context) (Run, error) {
-	before, err := l.read()
+	before, err := l.read(ctx)
 	if err != nil {
 		return Run{}, err
 	}
 	if err := delay.Sleep(ctx, l.measuring); err != nil {
 		return Run{}, err
 	}
-	after, err := l.read()
+	after, err := l.read(ctx)
 	if err != nil {
 		return Run{}, err
 	}
@@ -130,6 +130,7 @@ func (l *lane) sample(ctx context.Context) (Run, error) {
 		Records: orders, Seconds: seconds, Wall: seconds, Rate: float64(orders) / seconds,
 		CPU: (after.engine.cpu - before.engine.cpu).Seconds(), Servers: (after.servers - before.servers).Seconds(),
 		Other: others(before.usage, after.usage), PeakMemory: after.engine.peakMemory,
+		Batches: after.engine.batches - before.engine.batches,
 	}, nil
 }
 
