@@ -4,14 +4,12 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/paging"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 // MapRow converts a row of a state. Rows with different keys must get different keys. The results need to be valid only
@@ -20,28 +18,17 @@ type MapRow = func(key, row []byte) (newKey, newRow []byte, _ error)
 
 // Mapping fills a state with one row for each row of another.
 type Mapping struct {
-	env      *Env
+	*Writer
 	follower *follower
 	subject  string
 	convert  MapRow
-	db       *pebblestate.DB
-	name     string
-	schemas  []state.Schema // set if an executor will open db; otherwise the switch supplies the schema
-	paged    *state.Schema  // nil unless Unpack has been called
-	asReset  bool           // its ledger entries follow those of a replay, and must not count as batches
-
-	// These describe the current piece.
-	shards      [][]state.Write
-	rows, bytes int
+	paged    *state.Schema // nil unless Unpack has been called
 }
 
 // NewMapping returns the step that fills the named state of a staged store. subject names that state in progress
 // messages.
 func NewMapping(env *Env, from Input, convert MapRow, into *pebblestate.DB, name, subject string) *Mapping {
-	return &Mapping{
-		env: env, follower: newFollower(from), subject: subject, convert: convert, db: into, name: name,
-		shards: make([][]state.Write, into.Shards()),
-	}
+	return &Mapping{Writer: NewWriter(env, into, name), follower: newFollower(from), subject: subject, convert: convert}
 }
 
 // Unpack makes the step convert the keys that share a row of an operator's state one by one. Its MapRow must not change
@@ -84,10 +71,10 @@ func (m *Mapping) Round(ctx context.Context) error {
 		read.add(int64(m.rows))
 		return m.commit(ctx)
 	})
-	if err != nil || m.rows == 0 {
+	if err != nil {
 		return err
 	}
-	return m.commit(ctx)
+	return m.Flush(ctx)
 }
 
 // change adds the writes for one changed row to the piece.
@@ -135,27 +122,4 @@ func (m *Mapping) changePacked(ctx context.Context, key, row []byte) error {
 		m.add(state.Set, key, row)
 	}
 	return err
-}
-
-// add adds a write to the piece, and returns its copy of the key.
-func (m *Mapping) add(op state.Op, key, row []byte) []byte {
-	both, shard := slices.Concat(key, row), state.ShardOf(key, len(m.shards))
-	m.shards[shard] = append(m.shards[shard], state.Write{Op: op, Key: both[:len(key)], Value: both[len(key):]})
-	m.rows++
-	m.env.Yielder.row()
-	m.bytes += len(both)
-	return both[:len(key)]
-}
-
-func (m *Mapping) commit(ctx context.Context) error {
-	set := &state.WriteSet{State: m.name, Shards: m.shards}
-	for _, writes := range set.Shards {
-		slices.SortFunc(writes, func(a, b state.Write) int { return bytes.Compare(a.Key, b.Key) })
-	}
-	m.shards = make([][]state.Write, len(m.shards))
-	m.rows, m.bytes = 0, 0
-	_, last := m.db.Ledger()
-	// Without a version, an executor that continues this store would take it for an earlier release's.
-	e := txstate.Entry{Txid: last + 1, Reset: m.asReset, Semantics: txstate.CurrentSemantics}
-	return m.db.Commit(ctx, []pebblestate.Commit{{Entry: e, Schemas: m.schemas, Sets: []*state.WriteSet{set}}})
 }

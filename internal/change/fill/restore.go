@@ -9,36 +9,31 @@ import (
 
 // Restore replaces the rows that a staged store has in a span of a state's keys with those of the host. No batch may run.
 func (e *Env) Restore(ctx context.Context, staged *pebblestate.DB, name string, keys state.Span) error {
-	m := &Mapping{env: e, db: staged, name: name, shards: make([][]state.Write, staged.Shards()), asReset: true}
-	if err := m.writeSpan(ctx, staged, keys, state.Delete); err != nil {
+	w := NewWriter(e, staged, name)
+	w.asReset = true
+	if err := w.writeSpan(ctx, staged, keys, state.Delete); err != nil {
 		return err
 	}
-	return m.writeSpan(ctx, e.Host, keys, state.Set)
+	return w.writeSpan(ctx, e.Host, keys, state.Set)
 }
 
 // writeSpan sets or deletes each row that a store has in a span.
-func (m *Mapping) writeSpan(ctx context.Context, from *pebblestate.DB, keys state.Span, op state.Op) error {
+func (w *Writer) writeSpan(ctx context.Context, from *pebblestate.DB, keys state.Span, op state.Op) error {
 	snap, err := from.Snapshot()
 	if err != nil {
 		return err
 	}
 	defer snap.Close() //nolint:errcheck // it only reads
-	for row, err := range snap.Scan(ctx, m.name, keys.From, keys.To) {
+	for row, err := range snap.Scan(ctx, w.name, keys.From, keys.To) {
 		if err != nil {
 			return err
 		}
 		if op == state.Delete {
 			row.Value = nil
 		}
-		m.add(op, row.Key, row.Value)
-		if m.env.isFull(m.rows, m.bytes) {
-			if err := m.commit(ctx); err != nil {
-				return err
-			}
+		if err := w.Write(ctx, op, row.Key, row.Value); err != nil {
+			return err
 		}
 	}
-	if m.rows == 0 {
-		return nil
-	}
-	return m.commit(ctx)
+	return w.Flush(ctx)
 }
