@@ -272,6 +272,8 @@ type StateDefinition struct {
 	NeedsAllInput bool `json:"whole,omitempty"`
 	// KeepsWindows says that the state has UnlimitedRetention, because the user has set none.
 	KeepsWindows bool `json:"keeps_windows,omitempty"`
+	// HidesOpen is State.HidesOpen.
+	HidesOpen bool `json:"hides_open,omitempty"`
 	// IndexOf names the view if the state is that of an Index. Such a state is always filled from the view's rows.
 	IndexOf string `json:"index_of,omitempty"`
 }
@@ -335,9 +337,13 @@ func (p *Plan) Define(schemas []state.Schema) Definition {
 		described[d.States[i].Schema.Name] = &d.States[i]
 	}
 	settings := map[string]OperatorSettings{}
+	hidesOpen := map[string]bool{}
 	for _, e := range p.Exchanges {
 		if process := e.Process(); process != nil {
 			settings[process.State.Schema.Name] = e.storedSettings()
+		}
+		if rows := e.Rows(); rows != nil && rows.HidesOpen {
+			hidesOpen[rows.Schema.Name] = true
 		}
 	}
 	d.States = slices.Grow([]StateDefinition(nil), len(schemas))
@@ -351,6 +357,7 @@ func (p *Plan) Define(schemas []state.Schema) Definition {
 			def.Tables = slices.Compact(slices.Sorted(slices.Values(def.Tables)))
 		}
 		def.Settings = settings[s.Name]
+		def.HidesOpen = hidesOpen[s.Name]
 		d.States = append(d.States, def)
 	}
 	return d

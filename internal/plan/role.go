@@ -43,6 +43,9 @@ const (
 	RoleMirror    // the database's rows, if the table has a history or removes some
 
 	RoleTimers // the timers of an updater
+
+	RoleSlides // the open sliding windows of a state that hides them
+	RoleSpans  // the sliding windows in which count_distinct has counted each value
 )
 
 // suffixes holds what follows the owner's name in the name of each companion. Stores have these names.
@@ -50,6 +53,7 @@ var suffixes = map[Role]string{
 	RoleOpen: ".open", RoleTTL: ".ttl", RoleGroups: ".groups", RoleHistory: ".history", RoleIndex: ".index",
 	RoleInputs: ".inputs", RoleCopies: ".copies", RoleSeen: ".seen", RoleFailures: ".failing.rows", RoleLoad: ".load",
 	RolePositions: ".positions", RoleLog: ".log", RoleMoves: ".moves", RoleMirror: ".mirror", RoleTimers: ".timers",
+	RoleSlides: ".slides", RoleSpans: ".spans",
 }
 
 // CompanionRoles lists the roles that a companion can have.

@@ -79,6 +79,9 @@ type State struct {
 	Appends bool
 	// Gap is the gap of session windows in nanoseconds, if the rows are those of sessions, and otherwise 0.
 	Gap int64
+	// HidesOpen says that a window gets its rows only in the batch that closes it. Until then, a companion holds them. For
+	// a Fold, tasks announce each window that gets a row with an empty delta, whose key is the window's start.
+	HidesOpen bool
 	// Derived says that the cells are valid only together with a companion state, so rows cannot be imported.
 	Derived bool
 }

@@ -14,6 +14,8 @@ type Windows struct {
 	// Shape must be valid.
 	Shape     window.Windows
 	Retention time.Duration // how long the rows of a closed window are kept
+	// HidesOpen says that nobody reads the open windows. See State.HidesOpen.
+	HidesOpen bool
 }
 
 // Keyed reports whether the boundaries depend on the rows of each key, as those of sessions and count windows do. An
@@ -48,7 +50,7 @@ type storedWindows struct {
 	Size, Slide, Offset, Retention time.Duration `json:",omitempty"`
 	Rows, Every                    int64         `json:",omitempty"`
 	Zone                           string        `json:",omitempty"`
-	ByBatch                        bool          `json:",omitempty"`
+	ByBatch, HidesOpen             bool          `json:",omitempty"`
 }
 
 // MarshalJSON implements json.Marshaler.
@@ -57,7 +59,7 @@ func (w *Windows) MarshalJSON() ([]byte, error) {
 	rows, every := s.Values()
 	return json.Marshal(storedWindows{
 		s.Kind(), time.Duration(s.Size()), time.Duration(s.Slide()), time.Duration(s.OffsetNanos()), w.Retention,
-		rows, every, s.ZoneName(), s.BatchTime(),
+		rows, every, s.ZoneName(), s.BatchTime(), w.HidesOpen,
 	})
 }
 
@@ -78,6 +80,7 @@ func (w *Windows) UnmarshalJSON(text []byte) error {
 		w.Shape = window.Tumbling(s.Size)
 	}
 	w.Shape, w.Retention = w.Shape.Offset(s.Offset).Zone(s.Zone), s.Retention
+	w.HidesOpen = s.HidesOpen
 	if s.ByBatch {
 		w.Shape = w.Shape.ByBatchTime()
 	}

@@ -2,6 +2,7 @@ package opstate
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"iter"
 	"slices"
@@ -26,6 +27,8 @@ type Map struct {
 	Keep int
 	// Truncated drops the entries after the first Keep.
 	Truncated bool
+	// Spare, if not zero, replaces the usual number of entries that Save leaves in the head beyond Keep.
+	Spare int
 	// ExtraBytes lets Save leave so many more bytes in the head than usual.
 	ExtraBytes int
 
@@ -90,7 +93,7 @@ func (m *Map) Save(dst []byte) []byte {
 	}
 	for n, size := keep, 0; n < len(m.head); n++ {
 		size += len(m.head[n].Key) + len(m.head[n].Value)
-		if size > spareBytes+m.ExtraBytes || n == keep+spareEntries {
+		if size > spareBytes+m.ExtraBytes || n == keep+cmp.Or(m.Spare, spareEntries) {
 			m.demote(n)
 		}
 	}
