@@ -24,6 +24,12 @@ func emitsCloses(e *plan.Exchange) bool {
 	return folds && fold.State.Emit&plan.EmitCloses != 0
 }
 
+// goesByDeltas reports whether the keys of an exchange's deltas say which windows close or open in a batch.
+func goesByDeltas(e *plan.Exchange) bool {
+	fold, folds := e.Kind.(*plan.Fold)
+	return emitsCloses(e) || folds && fold.State.HidesOpen
+}
+
 // closingWindows lists the encoded starts of the windows that end at or before mark, earliest first. It considers the
 // windows that the previous batch left open and those in starts, which the batch writes to. It adds to starts.
 func closingWindows(st *plan.State, mark int64, closed map[string]int64, starts map[string]struct{}) [][]byte {

@@ -138,7 +138,7 @@ func (l *lookahead) ready(yield func(exchange int) bool) {
 			finished[i-first] = l.early[i].hasSucceeded()
 		case !l.agenda.has(i) || l.skips(l.current.Job, i):
 			finished[i-first] = true
-		case emitsCloses(e) && l.hasSpilledInput(i): // it would spill the rest while its turn reads the keys: see StepAhead
+		case goesByDeltas(e) && l.hasSpilledInput(i): // it would spill the rest while its turn reads the keys: see StepAhead
 		case e.Previewed() == 0 && e.Parallel == 0:
 			if !yield(i) {
 				return

@@ -16,6 +16,10 @@ func PrivateStates(p *plan.Plan) map[string]bool {
 		for _, st := range e.Private() {
 			private[st.Schema.Name] = true
 		}
+		// Its rows arrive at other times if an earlier version of the pipeline has shown its open windows.
+		if rows := e.Rows(); p.InSQL && rows != nil && rows.HidesOpen {
+			private[rows.Schema.Name] = true
+		}
 	}
 	return private
 }
@@ -44,7 +48,22 @@ func (p *Program) stateDigests(res *Result) (all []txstate.StateDigest) {
 		}
 	}
 	all = append(all, res.maps...)
+	all = append(all, p.recordedPrivate(res.Job)...)
 	slices.SortFunc(all, byDigestedState)
+	return all
+}
+
+// recordedPrivate returns the digests of private states in a job's record, which an earlier release has written. The
+// chain covers them, so they are kept.
+func (p *Program) recordedPrivate(j *Job) (all []txstate.StateDigest) {
+	if j.Record == nil {
+		return nil
+	}
+	for _, s := range j.Record.States {
+		if visible, exists := p.visible[s.State]; exists && !visible {
+			all = append(all, s)
+		}
+	}
 	return all
 }
 

@@ -218,7 +218,7 @@ func (p *Program) Summarize(t *Task) {
 	t.Feeds = make([]DeltaSummary, len(p.plan.Exchanges))
 	for _, d := range t.Deltas {
 		t.Feeds[d.To] = DeltaSummary{Deltas: d.Len(), Bytes: d.Bytes()}
-		if e := p.plan.Exchanges[d.To]; emitsCloses(e) {
+		if e := p.plan.Exchanges[d.To]; goesByDeltas(e) {
 			starts := map[string]struct{}{}
 			addStarts(starts, e.OwnState().Schema.Name, d.Deltas)
 			t.Feeds[d.To].Starts = slices.Sorted(maps.Keys(starts))

@@ -104,6 +104,9 @@ func (s *Stages) StateStage(ctx context.Context, j *Job, prior Past, read Source
 			continue
 		}
 		*step = s.StepAhead(step, i, out.tasks)
+		if step.announced != nil {
+			out.addStarts(s.plan.Exchanges[i].OwnState().Schema.Name, step.announced)
+		}
 		if err := advance(i, func() ([]Task, error) { return runner.RunExchange(ctx, step) }); err != nil {
 			return nil, runaway.Locate(err, s.plan.Exchanges[i])
 		}

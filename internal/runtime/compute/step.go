@@ -1,6 +1,7 @@
 package compute
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/spill"
@@ -26,6 +27,8 @@ type Step struct {
 	Tasks     []Task // the tasks of all earlier stages, in task order
 	TimersDue bool   // a timer may fire by the hints, or the batch creates the row of a total or deletes keys
 
+	announced []string // the encoded starts of the windows that get rows, if the state has plan.State.HidesOpen
+
 	prior Past
 	out   *stateOutput
 }
@@ -37,19 +40,15 @@ func (p *Program) StepAhead(current *Step, i int, tasks []Task) Step {
 	out := current.out
 	e, step := p.plan.Exchanges[i], Step{Bounds: Bounds{Number: i}, Job: j, Tasks: tasks, prior: prior, out: out}
 	st := e.OwnState()
-	if emitsCloses(e) {
-		name, written := st.Schema.Name, map[string]struct{}{}
-		for _, t := range tasks {
-			if d := t.Deltas.For(i); d != nil {
-				addStarts(written, name, d)
-			}
-			if len(t.Feeds) > 0 {
-				for _, start := range t.Feeds[i].Starts {
-					written[start] = struct{}{}
-				}
-			}
+	var written map[string]struct{}
+	if goesByDeltas(e) {
+		written = startsFor(tasks, i, st.Schema.Name)
+		if st.HidesOpen {
+			step.announced = slices.Sorted(maps.Keys(written))
 		}
-		known := prior.windows[name].closedAt
+	}
+	if emitsCloses(e) {
+		known := prior.windows[st.Schema.Name].closedAt
 		step.Closing = closingWindows(st, p.operatorClock(j, st, prior.Times), known, written)
 		if neverDrops(st.Schema.Window) {
 			step.ClosingSpans = consecutiveSpans(st, step.Closing)
@@ -65,6 +64,23 @@ func (p *Program) StepAhead(current *Step, i int, tasks []Task) Step {
 	}
 	step.TimersDue = step.TimersDue || e.Total != nil && !prior.hasTotals || j.deletedFrom(e) != nil
 	return step
+}
+
+// startsFor returns the encoded starts of the windows for which tasks have deltas. exchange is the index of the one with
+// the named state.
+func startsFor(tasks []Task, exchange int, name string) map[string]struct{} {
+	starts := map[string]struct{}{}
+	for _, t := range tasks {
+		if d := t.Deltas.For(exchange); d != nil {
+			addStarts(starts, name, d)
+		}
+		if len(t.Feeds) > 0 {
+			for _, start := range t.Feeds[exchange].Starts {
+				starts[start] = struct{}{}
+			}
+		}
+	}
+	return starts
 }
 
 // horizonBatches is how many batches plan.ShardLoad.Horizon looks ahead.
@@ -134,11 +150,17 @@ func (p *Program) AddChanges(step *Step, shares ShareOutput) {
 		for _, key := range c.Expired {
 			out.expire(name, []byte(key))
 		}
-		for _, start := range c.Starts {
-			if out.starts == nil {
-				out.starts = map[string][]string{}
-			}
-			out.starts[name] = append(out.starts[name], start)
-		}
+		out.addStarts(name, c.Starts)
 	}
+}
+
+// addStarts notes windows of a state that get rows, although the batch's write set may not show that.
+func (out *stateOutput) addStarts(name string, starts []string) {
+	if len(starts) == 0 {
+		return
+	}
+	if out.starts == nil {
+		out.starts = map[string][]string{}
+	}
+	out.starts[name] = append(out.starts[name], starts...)
 }

@@ -19,7 +19,7 @@ import (
 // This file deals with the states of operators, in which a row need not be that of one key (internal/op/README.md).
 
 // indexedRoles lists the roles of the states that may have segments, or the rows of an index.
-var indexedRoles = []plan.Role{plan.RoleOpen, plan.RoleIndex, plan.RoleJoin, plan.RoleViewIndex, plan.RoleTimers}
+var indexedRoles = []plan.Role{plan.RoleOpen, plan.RoleIndex, plan.RoleJoin, plan.RoleViewIndex, plan.RoleTimers, plan.RoleSlides}
 
 // CheckListable fails if a state has segments or rows of an index, so that Table.Scan would not show which keys it has.
 func CheckListable(ctx context.Context, snap *pebblestate.Snapshot, s state.Schema) error {
@@ -85,6 +85,7 @@ func errUnlistable(s state.Schema) error {
 // have more columns than the schema, and so look like that of a run.
 var pagedRoles = []plan.Role{
 	plan.RoleNamed, plan.RoleOperator, plan.RoleJoin, plan.RoleStep, plan.RoleOpen, plan.RoleSeen, plan.RoleTimers,
+	plan.RoleSlides, plan.RoleSpans,
 }
 
 // mayHavePages reports whether t can be the state of a plan.Pageable.
