@@ -32,6 +32,7 @@ type Persistent struct {
 	Zero        func() []byte
 	Mergeable   bool
 	Appends     bool
+	HidesOpen   bool
 	Emit        plan.Emit
 	TimeSources []int
 
@@ -59,14 +60,15 @@ func (a Persistent) Schemas() (rows, open state.Schema) {
 	return rows, open
 }
 
-// Exchange builds the exchange that maintains the aggregate. Until the plan runs, the caller may still set Next and
-// Parallel, change State.TimeSources and Rows().Emit, and call ttl.Install.
+// Exchange builds the exchange that maintains the aggregate. If it hides sliding windows, the one of
+// sliding.NewExchange must precede it. Until the plan runs, the caller may still set Next and Parallel, change
+// State.TimeSources and Rows().Emit, and call ttl.Install.
 func (a Persistent) Exchange(name string) *plan.Exchange {
 	if a.Update == nil {
 		a.Update = keyedwindow.MergeInto(a.Merge)
 	}
 	schema, open := a.Schemas()
-	rows := &plan.State{Schema: schema, Zero: a.Zero, Emit: a.Emit, Lists: a.Lists, Appends: a.Appends}
+	rows := &plan.State{Schema: schema, Zero: a.Zero, Emit: a.Emit, Lists: a.Lists, Appends: a.Appends, HidesOpen: a.HidesOpen}
 	e := plan.NewExchange(name, nil)
 	if a.Custom != nil {
 		e.Custom = a.Custom
@@ -83,6 +85,7 @@ func (a Persistent) Exchange(name string) *plan.Exchange {
 		e.Kind = &plan.Fold{Merge: a.Merge, State: rows}
 		update := a.Update
 		rows.Mergeable = a.Mergeable
+		rows.Derived = a.HidesOpen
 		rows.Update = func(dst, old, delta []byte) ([]byte, bool, error) {
 			v, err := update(dst, old, delta)
 			return v, true, err
@@ -108,6 +111,7 @@ func (a Persistent) operator(emit plan.Emit) plan.Operator {
 	return &keyedwindow.Session{
 		Aggregate: a.Aggregate, Step: a.Step, Gap: shape.Size(), Retention: retention, ByBatch: shape.BatchTime(),
 		Emit: emit, SendLate: late == ForwardLate, DropLate: late == DropLate, UniqueStarts: a.UniqueStarts,
+		HidesOpen: a.HidesOpen,
 	}
 }
 

@@ -42,6 +42,22 @@ func RewriteSeen(stored int, origins []int, hasWindows bool) plan.RewriteValue {
 	}
 }
 
+// EachSeen calls f for each offset that a function has counted, in a value of a Seen with windows.
+func EachSeen(val []byte, functions int, f func(function int, offset uint16)) error {
+	r := enc.NewReader(val)
+	r.Varint()
+	if err := r.Err(); err != nil {
+		return err
+	}
+	return eachOffset(r.Rest(), functions, func(offset uint16, isCountedBy func(int) bool) {
+		for function := range functions {
+			if isCountedBy(function) {
+				f(function, offset)
+			}
+		}
+	})
+}
+
 // eachOffset calls f, in order, for each offset that a bucket may have.
 func eachOffset(bucket []byte, functions int, f func(offset uint16, isCountedBy func(function int) bool)) error {
 	switch size := OffsetBytes + FunctionSetSize(functions); {

@@ -44,6 +44,9 @@ func SplitInt(i int64) (bucket int64, offset uint16) {
 	return i >> offsetBits, uint16(i & (1<<offsetBits - 1))
 }
 
+// JoinInt is the inverse of SplitInt.
+func JoinInt(bucket int64, offset uint16) int64 { return bucket<<offsetBits | int64(offset) }
+
 // FunctionSet has a bit for each count_distinct of an aggregate, in order.
 type FunctionSet []byte
 

@@ -4,9 +4,9 @@
 // # Stored layout
 //
 // The results of all windows, open and closed, are rows of the operator's output, whose keys begin with the window's
-// start and end. The operator's own state, which has plan.RoleOpen, has a value for each key. A list is a
-// uvarint count and the elements. The content of a window is its cells or a reference to chunks (package longlist),
-// with its length.
+// start and end. With Session.HidesOpen, only closed sessions have rows. The operator's own state, which has
+// plan.RoleOpen, has a value for each key. A list is a uvarint count and the elements. The content of a window is its
+// cells or a reference to chunks (package longlist), with its length.
 //
 //   - Session: a list of open sessions (varint start, varint end, content), then a list of retained closed ones,
 //     ordered by end (varint start, varint end). From semantics version 2, a key with over 256 closed sessions lists

@@ -32,6 +32,8 @@ type Session struct {
 	DropLate  bool      `edit:"-"` // late values are discarded, because another operator over the same values emits them
 	// UniqueStarts makes a value late that would extend an open session back to the start of a closed one, or beyond it.
 	UniqueStarts bool `edit:"-"`
+	// HidesOpen gives a session its row only when it closes. It excludes lists, a user's aggregate and EmitUpdates.
+	HidesOpen bool `edit:"-"`
 
 	// inOneValue turns the maps of sessions off. Tests compare them with this layout.
 	inOneValue bool
@@ -199,8 +201,9 @@ func (d *Delta) Reject(c *plan.KeyContext, step string, gap int64) {
 func (o *Session) write(c *plan.KeyContext, key []byte) error {
 	for _, w := range o.was {
 		if i, _ := o.touched(w.start, w.start); i == len(o.open) || o.open[i].span != w.span {
-			o.key = sessionKey(o.key[:0], w.start, w.end, key)
-			c.Output.Delete(o.key)
+			if err := o.removeRow(c, key, w.span); err != nil {
+				return err
+			}
 			if o.Emit&plan.EmitDeletes != 0 {
 				o.row = appendRow(o.row[:0], Row{Kind: Merged, Start: w.start, End: w.end})
 				if err := c.Emit(o.row); err != nil {
@@ -219,11 +222,31 @@ func (o *Session) write(c *plan.KeyContext, key []byte) error {
 	return o.close(c, key)
 }
 
+// removeRow removes the row of an open session that has grown. If open sessions are hidden, only those from before that
+// setting have one.
+func (o *Session) removeRow(c *plan.KeyContext, key []byte, s span) error {
+	o.key = sessionKey(o.key[:0], s.start, s.end, key)
+	if o.HidesOpen {
+		if _, exists, err := c.Output.Get(o.key); !exists {
+			return err
+		}
+	}
+	c.Output.Delete(o.key)
+	return nil
+}
+
 // publish writes the rows of the sessions in o.open that need it, and emits their updates.
 func (o *Session) publish(c *plan.KeyContext, key []byte) error {
 	for i := range o.open {
 		s := &o.open[i]
-		if s.changed || s.end <= c.Now && len(s.chunks) > 0 { // the row of a closed session is whole
+		hasEnded := s.end <= c.Now
+		if o.HidesOpen && !hasEnded {
+			if err := s.settle(&o.Aggregate); err != nil {
+				return err
+			}
+			continue
+		}
+		if s.changed || hasEnded && (len(s.chunks) > 0 || o.HidesOpen) { // the row of a closed session is whole
 			if err := o.put(c, key, s); err != nil {
 				return err
 			}
