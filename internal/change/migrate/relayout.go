@@ -50,6 +50,9 @@ func (f *filling) addRelayout(ctx context.Context, w *plandiff.Rewrite, into *pe
 		}
 		f.closers = append(f.closers, m)
 		f.steps = append(f.steps, func(ctx context.Context, _ bool) error { return m.Round(ctx) })
+		if s.Open != nil {
+			f.addOpenRows(s.Open, into)
+		}
 	}
 	for _, s := range steps {
 		f.edits.Staged = slices.DeleteFunc(f.edits.Staged, func(o pebblestate.StagedState) bool { return o.Schema.Name == s.To.Name })

@@ -43,6 +43,9 @@ func (r *resolver) editAggregates() (all []Difference) {
 // hasOtherAggregates reports whether two versions of a state have built-in aggregates by the same key, but other cells.
 func hasOtherAggregates(was, is *plan.StateDefinition) bool {
 	a, b := &was.Schema, &is.Schema
+	if was.HidesOpen != is.HidesOpen {
+		return false
+	}
 	if is.NeedsAllInput || a.Kind != "aggregate" || b.Kind != "aggregate" || isIdentical(a, b) {
 		return false
 	}

@@ -1,6 +1,7 @@
 package plandiff
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -22,6 +23,15 @@ type Rewrite struct {
 type StateSchemas struct {
 	Rows       state.Schema
 	Companions map[plan.Role]*state.Schema // without the failure state
+	HidesOpen  bool                        // see plan.State
+}
+
+// Reveals reports whether an aggregate has hidden its open windows, and now needs their rows.
+func (w *Rewrite) Reveals() bool { return w.Was.HidesOpen && !w.Is.HidesOpen }
+
+// DistinctValues returns the companion with the values that count_distinct has counted, or nil.
+func (s *StateSchemas) DistinctValues() *state.Schema {
+	return cmp.Or(s.Companions[plan.RoleSeen], s.Companions[plan.RoleSpans])
 }
 
 // Has reports whether the state has a companion.
@@ -29,6 +39,7 @@ func (s *StateSchemas) Has(role plan.Role) bool { return s.Companions[role] != n
 
 func schemasOf(d *plan.Definition, name string) StateSchemas {
 	s := StateSchemas{Rows: d.State(name).Schema, Companions: map[plan.Role]*state.Schema{}}
+	s.HidesOpen = d.State(name).HidesOpen
 	for _, role := range plan.CompanionRoles {
 		if c := d.Companion(name, role); c != nil && role != plan.RoleFailures {
 			s.Companions[role] = new(c.Schema)
@@ -151,6 +162,7 @@ func (r *resolver) adoptLayout(name, owner string) {
 	}
 	was.Schema = is.Schema
 	was.Cells = is.Cells
+	was.HidesOpen = is.HidesOpen
 }
 
 // discard removes a companion, which has one of the names, from the previous definition and from the store.

@@ -238,6 +238,8 @@ func (c *comparison) states() {
 		switch {
 		case c.was.Roles.Is(name, plan.RoleFailures), c.is.Roles.Is(name, plan.RoleFailures):
 			// A failure state is added and removed with the setting on_bad_record, and otherwise follows its owner.
+		case w == nil && c.is.Roles.Is(name, plan.RoleSlides) && c.was.State(c.is.Roles.Owner(name)) != nil:
+			// It can begin empty, because its results are added to the rows of its owner.
 		case w == nil:
 			d := Difference{Kind: State, Name: name, Aspect: "added", Is: schemaText(&i.Schema), States: []string{name}, Means: "it begins empty, with what comes from now on"}
 			if wouldMiss(&c.was, &c.is, i) {
@@ -256,6 +258,7 @@ func (c *comparison) states() {
 		default:
 			c.schema(c.withoutEditedColumns(w, i))
 			c.keyedRetention(w, i)
+			c.openWindows(w, i)
 			c.operator(w, i)
 			c.retraction(name)
 			c.paths(w, i)
@@ -279,6 +282,20 @@ func underWayIn(was, is *plan.Definition) func(plan.Path) bool {
 		isConstant := w.Source == plan.ConstantRows && part(is.Sources, w.Source) == nil
 		return isConstant || part(was.Sources, w.Source) != nil
 	}
+}
+
+// openWindows reports a state that begins or ceases to hide its open windows. An operator in SQL may begin to, because
+// nobody reads the rows that it has of them.
+func (c *comparison) openWindows(was, is *plan.StateDefinition) {
+	name := is.Schema.Name
+	if was.HidesOpen == is.HidesOpen || is.HidesOpen && c.is.Roles.IsOperator(name) {
+		return
+	}
+	text := map[bool]string{false: "shown", true: "hidden"}
+	c.add(Difference{
+		Kind: State, Name: name, Aspect: "open windows", Was: text[was.HidesOpen], Is: text[is.HidesOpen], States: []string{name},
+		Need: Rebuild, Means: "they are stored in another way",
+	})
 }
 
 // retraction reports an aggregate that starts or stops taking retractions. Its results alone cannot be continued.

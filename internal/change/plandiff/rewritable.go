@@ -14,8 +14,12 @@ import (
 // changesNothing reports whether the stored bytes are already those of the new layout.
 func (w *Rewrite) changesNothing() bool {
 	sameBytes := func(a, b *state.Schema) bool { return formOf(a) == formOf(b) }
+	needed := maps.Clone(w.Is.Companions)
+	if !w.Was.Has(plan.RoleSlides) { // it can begin empty, because its results are added to the stored rows
+		delete(needed, plan.RoleSlides)
+	}
 	return w.KeepsBytes || w.KeepsPositions() && sameBytes(&w.Was.Rows, &w.Is.Rows) &&
-		maps.EqualFunc(w.Was.Companions, w.Is.Companions, sameBytes)
+		maps.EqualFunc(w.Was.Companions, needed, sameBytes) && !w.Reveals()
 }
 
 // DeletesColumns reports whether no new column takes the values of some stored one.
@@ -49,6 +53,8 @@ func (w *Rewrite) isPossible() bool {
 	switch {
 	case w.changesNothing():
 		return true
+	case w.Reveals() && !w.Was.Has(plan.RoleSlides): // nothing can be filled from the rows of sessions anyway
+		return false
 	case w.Widens():
 		return slices.Equal(w.Was.Rows.Key, w.Is.Rows.Key) && len(w.Was.Companions) == len(w.Is.Companions)
 	case w.Origins == nil || w.Was.Has(plan.RoleInputs) != w.Is.Has(plan.RoleInputs):
@@ -118,7 +124,7 @@ func (s *StateSchemas) Accumulators() []state.Column {
 func (s *StateSchemas) distinctType(position int) string {
 	isOther := func(c state.Column) bool { return c.Agg != aggfunc.CountDistinct.Name }
 	earlier := slices.DeleteFunc(slices.Clone(s.Rows.Values[:position]), isOther)
-	return s.Companions[plan.RoleSeen].Values[len(earlier)].Type
+	return s.DistinctValues().Values[len(earlier)].Type
 }
 
 func (w *Rewrite) keepsAccumulators() bool {
@@ -147,7 +153,8 @@ func (w *Rewrite) keepsAccumulator(i int) bool {
 	case is != nil:
 		return isTotal || fn == aggfunc.Min || fn == aggfunc.Max
 	case fn == aggfunc.CountDistinct:
-		return w.Was.Has(plan.RoleSeen) && w.Is.Has(plan.RoleSeen) && w.Was.distinctType(o.From) == w.Is.distinctType(i)
+		hasValues := w.Was.DistinctValues() != nil && w.Is.DistinctValues() != nil
+		return hasValues && w.Was.distinctType(o.From) == w.Is.distinctType(i)
 	}
 	return true
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/change/plandiff"
 	"github.com/tridentd/tridentd/internal/op/aggregate"
 	"github.com/tridentd/tridentd/internal/op/keyedwindow"
+	"github.com/tridentd/tridentd/internal/op/sliding"
 	"github.com/tridentd/tridentd/internal/op/ttl"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -25,6 +26,14 @@ func aggregateSteps(w *plandiff.Rewrite, e *plan.Exchange) ([]Step, error) {
 	}
 	cells := newCellEdit(w, empty, func(state.Column) bool { return true })
 	steps := []Step{resultsStep(w, cells)}
+	if w.Reveals() {
+		steps[0].Open = newOpenRows(w, steps[0])
+	}
+	if s := w.Is.Companions[plan.RoleSlides]; s != nil && w.Was.Has(plan.RoleSlides) {
+		slides := ofRows(s, sliding.Rewrite(cells.row))
+		slides.Packed = true
+		steps = append(steps, slides)
+	}
 	if s := w.Is.Companions[plan.RoleTTL]; s != nil {
 		steps = append(steps, ofRows(s, ttl.RewritePeriods(len(s.Key), cells.row)))
 	}
@@ -34,17 +43,26 @@ func aggregateSteps(w *plandiff.Rewrite, e *plan.Exchange) ([]Step, error) {
 		open.Packed = true
 		steps = append(steps, open)
 	}
-	if s := w.Is.Companions[plan.RoleSeen]; s != nil && w.Was.Has(plan.RoleSeen) {
-		counts := newCellEdit(w, empty, func(c state.Column) bool { return c.Agg == aggfunc.CountDistinct.Name })
-		seen := ofValues(s, aggregate.RewriteSeen(counts.storedCells(), counts.Origins, w.Is.Rows.Window != nil))
-		seen.Packed = true
-		steps = append(steps, seen)
+	if w.Is.DistinctValues() != nil && w.Was.DistinctValues() != nil {
+		steps = append(steps, distinctStep(w, empty))
 	}
 	if calls == nil {
 		return steps, nil
 	}
 	ofGroups, err := groupsSteps(w, calls, cells)
 	return append(steps, ofGroups...), err
+}
+
+// distinctStep returns the step for the values that count_distinct has counted.
+func distinctStep(w *plandiff.Rewrite, empty [][]byte) Step {
+	counts := newCellEdit(w, empty, func(c state.Column) bool { return c.Agg == aggfunc.CountDistinct.Name })
+	convert := aggregate.RewriteSeen(counts.storedCells(), counts.Origins, w.Is.Rows.Window != nil)
+	if w.Is.Has(plan.RoleSpans) {
+		convert = sliding.RewriteCounted(counts.storedCells(), counts.Origins)
+	}
+	step := ofValues(w.Is.DistinctValues(), convert)
+	step.Packed = true
+	return step
 }
 
 // emptyCells returns the cells of a group without rows. calls is nil unless the aggregate has groups.

@@ -22,6 +22,8 @@ type Step struct {
 	Value plan.RewriteRow
 	// Packed says that a stored row can hold the values of many keys. Row then changes no key.
 	Packed bool
+	// Open, if set, adds further rows to the state.
+	Open *OpenRows
 }
 
 // Steps returns the steps of a rewrite. p is the plan after the migration.

@@ -207,6 +207,7 @@ func (o *building) aggregate() rel.Operator {
 		a.UniqueStarts = w.Gap > 0
 		if !o.n.ShowsOpen {
 			a.Emit = plan.EmitCloses
+			a.Windows.HidesOpen = gainsFromHiding(a)
 		}
 	}
 	columns := slices.Concat(algebra.IDs(o.n.Into), o.n.Keys, called, []label{0})
@@ -220,6 +221,17 @@ func (o *building) aggregate() rel.Operator {
 		})
 	}
 	return a
+}
+
+// minHiddenWindows is the least number of sliding windows for each row with which hiding them saves time.
+const minHiddenWindows = 8
+
+// gainsFromHiding reports whether an aggregate whose open windows nobody reads should store no rows for them.
+func gainsFromHiding(a *rel.Aggregate) bool {
+	if a.Windows.WhyNotHidden(a.ValueColumns()) != "" {
+		return false
+	}
+	return a.Windows.Keyed() || a.Windows.Shape.Size()/a.Windows.Shape.Slide() >= minHiddenWindows
 }
 
 func (l *Lowerer) windowRetention() time.Duration {

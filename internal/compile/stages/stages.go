@@ -106,6 +106,9 @@ type Operator struct {
 	// Retracts is rel.Deriver.Retracts of an aggregate. FiltersDistinct is true if the values of count_distinct pass
 	// through an exchange of their own instead, which turns the first occurrence of a value in a group into a count of one.
 	Retracts, FiltersDistinct bool
+	// HidesOpen is plan.State.HidesOpen of an aggregate. With sliding windows, the exchange before Slot then holds the open
+	// ones.
+	HidesOpen bool
 	// Relayed is true for an aggregate with tumbling or sliding windows and for a table, if they retract. An exchange before
 	// Slot then takes the changes, and relays the resulting rows to that of the state.
 	Relayed bool
@@ -124,6 +127,19 @@ func (x *Operator) IsJoinIndex() bool {
 	}
 	_, is := x.Node.(*rel.JoinIndex)
 	return is
+}
+
+// HidesSlides reports whether the operator is an aggregate that hides open sliding windows.
+func (x *Operator) HidesSlides() bool {
+	return x.HidesOpen && !x.Node.(*rel.Aggregate).Windows.Keyed()
+}
+
+// DistinctSlot returns the index of the exchange for the values of count_distinct. It requires FiltersDistinct.
+func (x *Operator) DistinctSlot() int {
+	if x.HidesSlides() {
+		return x.Slot - 2
+	}
+	return x.Slot - 1
 }
 
 // InputSlot is ChangeSlot, except that it returns the exchange of the stamps if there is one.
@@ -309,6 +325,7 @@ func (c *cutter) operator(op rel.Operator, index int, f *rel.Flow) *Operator {
 		x.Retracts = c.Retracts(op)
 		x.Relayed = x.Retracts && op.Windows.Fixed() != nil
 		x.FiltersDistinct = !x.Retracts && op.CountsDistinct()
+		x.HidesOpen = !x.Retracts && op.Windows != nil && op.Windows.HidesOpen
 		if op.Late != nil {
 			x.Late = c.operator(op.Late, index, f)
 			c.stage(op.Late)
@@ -389,6 +406,9 @@ func (x *Operator) assignSlots(slot int) int {
 		slot++
 	}
 	if x.FiltersDistinct || x.Relayed || x.Stamped {
+		slot++
+	}
+	if x.HidesSlides() {
 		slot++
 	}
 	if l, ok := x.Node.(*rel.Latest); ok && l.Captured && l.Duplicates {

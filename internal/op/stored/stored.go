@@ -14,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/internal/op/join"
 	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/op/replica"
+	"github.com/tridentd/tridentd/internal/op/sliding"
 	"github.com/tridentd/tridentd/internal/op/topn"
 	"github.com/tridentd/tridentd/internal/op/ttl"
 	"github.com/tridentd/tridentd/internal/op/updating"
@@ -30,6 +31,8 @@ type States struct {
 	// rows.
 	Auxiliary, Index state.Schema
 	Capture          []state.Schema // the additional states of a table of change events
+	// Slides holds the open sliding windows of an aggregate that hides them.
+	Slides state.Schema
 	// Expiry holds the input rows of an operator for which stages.Operator.ExpiresRows is set.
 	Expiry state.Schema
 	// Retractor is the copy of the rows that the operator has received. It is described even if it is not kept.
@@ -39,7 +42,7 @@ type States struct {
 
 // All lists the states that exist.
 func (s States) All() []state.Schema {
-	all := append([]state.Schema{s.Rows, s.Auxiliary, s.Index, s.Expiry, s.Retractor, s.Failures}, s.Capture...)
+	all := append([]state.Schema{s.Rows, s.Auxiliary, s.Index, s.Slides, s.Expiry, s.Retractor, s.Failures}, s.Capture...)
 	return slices.DeleteFunc(all, func(s state.Schema) bool { return s.Name == "" })
 }
 
@@ -192,6 +195,12 @@ func aggregateStates(x *stages.Operator, a *rel.Aggregate) (s States) {
 		s.Auxiliary = ttl.Schema(s.Rows)
 	case x.FiltersDistinct:
 		s.Auxiliary = aggregate.SeenSchema(s.Rows, rel.Calls(a.Values))
+		if sliding.CountsBySpans(s.Rows.Window) {
+			s.Auxiliary = sliding.DistinctSchema(s.Rows, s.Auxiliary.Values)
+		}
+	}
+	if x.HidesSlides() {
+		s.Slides = sliding.Schema(s.Rows)
 	}
 	return s
 }
@@ -280,7 +289,7 @@ func Persistent(x *stages.Operator, a *rel.Aggregate) aggregate.Persistent {
 	return aggregate.Persistent{
 		State: a.State.Name, Key: types.StateColumns(a.Key), Values: a.ValueColumns(), Windows: a.Windows,
 		Emit: emit, TimeSources: x.TimeSources, Step: a.WindowLabel,
-		UniqueStarts: a.UniqueStarts,
+		UniqueStarts: a.UniqueStarts, HidesOpen: x.HidesOpen,
 	}
 }
 

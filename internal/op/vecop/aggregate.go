@@ -59,7 +59,7 @@ func newCombine(at site, d *stages.Step, a *rel.Aggregate) *combineStep {
 	s.closing = newClosingTimes(at.f, d.Input.Key, a.Closes)
 	if s.fixed != nil {
 		s.layout = s.fixed.Layout()
-		if slide := s.fixed.Slide; slide > 0 {
+		if slide := s.fixed.Slide; slide > 0 && s.c.slides == nil {
 			t.blockRows = min(t.blockRows, max(int(maxBlockWindows/(s.fixed.Size/slide+1)), 1))
 		}
 	}
@@ -81,6 +81,8 @@ func (s *combineStep) run(sel []int32) []int32 {
 	switch {
 	case s.simple:
 		sel = s.assign(sel)
+	case s.c.slides != nil && s.times != nil:
+		sel = s.withOpenSpan(sel)
 	case s.fixed != nil && s.times != nil:
 		sel = s.withoutLate(sel)
 	}
@@ -93,7 +95,7 @@ func (s *combineStep) run(sel []int32) []int32 {
 	switch {
 	case s.c.list != nil:
 		s.list(sel)
-	case s.fixed != nil && !s.simple:
+	case s.fixed != nil && !s.simple && s.c.slides == nil:
 		sel = s.groupByPane(sel)
 	default:
 		if s.simple && len(sel) != before {
@@ -172,7 +174,9 @@ func (s *combineStep) group(sel []int32) {
 	keys, ends := s.key[:0], s.keyEnds[:0]
 	s.chooseEncodings()
 	for n, i := range sel {
-		if s.fixed != nil {
+		if s.c.slides != nil {
+			keys = s.appendOpenSpan(keys, i)
+		} else if s.fixed != nil {
 			keys = s.appendWindow(keys, s.starts[n])
 		}
 		start := len(keys)

@@ -15,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/stages"
 	"github.com/tridentd/tridentd/internal/op/accum"
 	"github.com/tridentd/tridentd/internal/op/keyedwindow"
+	"github.com/tridentd/tridentd/internal/op/sliding"
 	"github.com/tridentd/tridentd/internal/op/stored"
 	"github.com/tridentd/tridentd/internal/op/ttl"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -39,6 +40,10 @@ type combiner struct {
 	rows     []int64   // by group, if the aggregate retracts
 	singles  []int32   // a group for each row: see sendUncombined
 
+	slides    *sliding.Sender // nil unless the aggregate hides open sliding windows
+	firstOpen int64           // the number of the first of those that mark has not closed
+	batchTime int64
+
 	mark         plan.Watermark
 	failed       *batch.Error
 	next         []int // for each path, the next row to add
@@ -50,6 +55,9 @@ func newCombiner(t *task, x *stages.Operator, a *rel.Aggregate) *combiner {
 	c := &combiner{t: t, x: x, to: a, expires: a.State != nil && a.State.TTL.ByEventTime()}
 	c.memory.content = spill.Content{
 		Op: "aggregate", Of: phrase.Stream(a.Stream), What: "its groups in one partition", Remedy: spill.SmallerBatches,
+	}
+	if x.HidesSlides() {
+		c.slides = &sliding.Sender{Windows: sliding.Number(a.Windows.Fixed()), Results: x.Slot}
 	}
 	c.allocate()
 	return c
@@ -72,6 +80,11 @@ func (c *combiner) begin(tc *plan.TaskContext) {
 	c.failed, c.mark = nil, plan.NoWatermark
 	if c.to.Windows.ByEventTime() {
 		c.mark = c.t.watermark(c.x)
+	}
+	if c.slides != nil {
+		c.slides.Begin(tc)
+		c.firstOpen = c.slides.FirstOpen(int64(c.mark))
+		c.batchTime = tc.Batch.Time.UnixNano()
 	}
 	if c.expires {
 		c.runs.Reset(tc, int64(c.to.State.TTL.After))
@@ -236,6 +249,9 @@ func (c *combiner) send() error {
 	deltas := c.t.tc.Out[c.x.Slot]
 	if c.list != nil {
 		return c.endList(deltas)
+	}
+	if c.slides != nil {
+		return c.sendSpans()
 	}
 	for n := range c.groups.Len() {
 		cells := c.cells[:0]

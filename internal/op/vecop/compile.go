@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/op/decode"
 	"github.com/tridentd/tridentd/internal/op/join"
 	"github.com/tridentd/tridentd/internal/op/keytypes"
+	"github.com/tridentd/tridentd/internal/op/sliding"
 	"github.com/tridentd/tridentd/internal/op/stamps"
 	"github.com/tridentd/tridentd/internal/op/stored"
 	"github.com/tridentd/tridentd/internal/op/topn"
@@ -154,13 +155,18 @@ func (c compiler) exchangesOf(x *stages.Operator, states stored.States) []*plan.
 	switch op := x.Node.(type) {
 	case *rel.Aggregate:
 		e = c.aggregateExchange(x, op)
-		switch {
-		case x.FiltersDistinct:
-			return []*plan.Exchange{c.distinctExchange(x, op, states), e}
-		case x.Relayed:
+		if x.Relayed {
 			divertsLate := slices.ContainsFunc(x.Entries, func(s *stages.Step) bool { return len(s.Next) > 0 })
 			return []*plan.Exchange{stored.Retracting(x, op).InstallWindowed(e, x.Slot, op.WindowLabel, divertsLate), e}
 		}
+		var helpers []*plan.Exchange
+		if x.FiltersDistinct {
+			helpers = append(helpers, c.distinctExchange(x, op, states, e))
+		}
+		if x.HidesSlides() {
+			helpers = append(helpers, sliding.NewExchange(e.Rows(), x.Slot))
+		}
+		return append(helpers, e)
 	case *rel.Latest:
 		e = c.latestExchange(x, op, rows)
 		if op.Replicated {
@@ -305,7 +311,7 @@ func (c compiler) aggregateExchange(x *stages.Operator, a *rel.Aggregate) *plan.
 		case x.Retracts:
 			stored.Retracting(x, a).Install(e, e.Rows()).TimeSources = x.TimeSources
 		default:
-			e.Rows().Derived = x.FiltersDistinct
+			e.Rows().Derived = x.FiltersDistinct || x.HidesSlides()
 			expire(e, x)
 		}
 	}

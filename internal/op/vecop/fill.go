@@ -110,6 +110,9 @@ func (c compiler) computing(g *stages.Graph, d *stages.Fill, views map[string]st
 	for _, x := range d.Computed {
 		p.Exchanges[x.ChangeSlot()], p.Exchanges[x.Slot] = all[x.ChangeSlot()], all[x.Slot]
 		if x.FiltersDistinct {
+			p.Exchanges[x.DistinctSlot()] = all[x.DistinctSlot()]
+		}
+		if x.HidesSlides() {
 			p.Exchanges[x.Slot-1] = all[x.Slot-1]
 		}
 		if table, ok := x.Node.(*rel.Latest); ok && table.History > 0 { // its cutoff records that nothing is trimmed

@@ -3,7 +3,6 @@ package convert
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/tridentd/tridentd/internal/op/cdc"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -54,38 +53,4 @@ func captureTask(table state.Schema) task {
 		return cmp.Or(f.err, err)
 	}
 	return t
-}
-
-// Schemas returns the schemas that a store has after its conversion, given those that it has now.
-func Schemas(stored []state.Schema) []state.Schema {
-	if capturedTables(stored) == nil {
-		return stored
-	}
-	d := plan.Definition{}
-	for _, s := range stored {
-		d.States = append(d.States, plan.StateDefinition{Schema: s})
-	}
-	Redefine(&d)
-	var all []state.Schema
-	for _, s := range d.States {
-		all = append(all, s.Schema)
-	}
-	return all
-}
-
-// Redefine gives a stored definition the states that its store has after the conversion.
-func Redefine(d *plan.Definition) {
-	schemas := make([]state.Schema, 0, len(d.States))
-	for _, s := range d.States {
-		schemas = append(schemas, s.Schema)
-	}
-	for _, table := range capturedTables(schemas) {
-		t := captureTask(table)
-		def := d.States[slices.IndexFunc(d.States, func(s plan.StateDefinition) bool { return s.Schema.Name == t.from })]
-		d.States = slices.DeleteFunc(d.States, func(s plan.StateDefinition) bool { return slices.Contains(t.drops, s.Schema.Name) })
-		for _, def.Schema = range t.writes {
-			d.States = append(d.States, def)
-		}
-		slices.SortFunc(d.States, func(a, b plan.StateDefinition) int { return strings.Compare(a.Schema.Name, b.Schema.Name) })
-	}
 }

@@ -1,4 +1,5 @@
-// Package convert rewrites the rows that operators have stored under format version 1 (docs/internals/format.md).
+// Package convert rewrites the rows that operators have stored in the layouts of earlier releases, most of them under
+// format version 1 (docs/internals/format.md).
 //
 // It holds the only readers of those rows. The new rows are written by the operators' own code. The plan supplies the
 // settings of each operator, so a state is converted by the first run of a pipeline that uses it. No input is read.
@@ -47,6 +48,8 @@ type task struct {
 	// retimes is set if the timers of from are replaced by those that convert sets.
 	retimes bool
 	convert func(w *worker, row pebblestate.Row) error
+	// convertAll replaces convert if the new rows do not follow from single old ones.
+	convertAll func(w *worker) error
 }
 
 // Prepare finds the states of a plan that have an earlier layout. keeps, unless it is nil, selects among them: it
@@ -57,7 +60,11 @@ func Prepare(db DB, p *plan.Plan, keeps func(name string) bool) (*Conversion, er
 		return nil, err
 	}
 	defer snap.Close() //nolint:errcheck // it only reads
-	c := &Conversion{db: db}
+	stored, err := snap.Schemas()
+	if err != nil {
+		return nil, err
+	}
+	c := &Conversion{db: db, tasks: tasksBySchemas(stored)}
 	if !snap.BeganEarlier() {
 		return c, nil
 	}
@@ -66,13 +73,6 @@ func Prepare(db DB, p *plan.Plan, keeps func(name string) bool) (*Conversion, er
 		if t, ok := taskOf(e); ok && snap.Outdated(t.from) && (keeps == nil || keeps(t.from)) {
 			c.tasks = append(c.tasks, t)
 		}
-	}
-	stored, err := snap.Schemas()
-	if err != nil {
-		return nil, err
-	}
-	for _, table := range capturedTables(stored) {
-		c.tasks = append(c.tasks, captureTask(table))
 	}
 	return c, nil
 }
@@ -141,6 +141,9 @@ type worker struct {
 
 func (w *worker) run(t task) error {
 	w.begin(t.from)
+	if t.convertAll != nil {
+		return t.convertAll(w)
+	}
 	for row, err := range w.scan(t.from) {
 		if err != nil {
 			return err

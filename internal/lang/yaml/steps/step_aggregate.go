@@ -102,7 +102,8 @@ type aggregateStep struct {
 	ttl  decl.TTL
 
 	operator *rel.Aggregate
-	late     string // the stream that takes late rows; empty for none
+	late     string        // the stream that takes late rows; empty for none
+	hideOpen *setting.Node // that setting of its window, or nil
 }
 
 func (b *modeler) aggregate(st *stepDecl) *aggregateStep {
@@ -163,6 +164,8 @@ func (s *aggregateStep) describe(x *stages.Operator) string {
 	switch auxiliary := stored.Of(x).Auxiliary.Name; {
 	case a.Windows.Keyed():
 		how = "open windows in " + auxiliary
+	case x.HidesOpen:
+		how = "open windows in " + stored.Of(x).Slides.Name
 	case x.FiltersDistinct:
 		how = "distinct values in " + auxiliary
 	case x.Retracts:
@@ -210,6 +213,7 @@ func (s *aggregateStep) check(c *typeChecker, p *path) {
 		a.Windows = w.windows
 		a.WindowLabel = w.label
 		s.late = w.lates[0].Str()
+		s.hideOpen = w.n.Get("hide_open")
 		switch {
 		case s.late == "":
 		case a.Windows.Keyed():
@@ -337,6 +341,23 @@ func (s *aggregateStep) checkEmit(c *typeChecker) {
 	}
 }
 
+// checkHidden reports an aggregate that cannot hide its open windows.
+func (s *aggregateStep) checkHidden(c *typeChecker) {
+	a := s.operator
+	why := a.Windows.WhyNotHidden(a.ValueColumns())
+	switch {
+	case a.State == nil:
+		why = "it needs an aggregate that keeps a state"
+	case a.Emit == plan.EmitUpdates:
+		why = "emit: updates needs the open windows"
+	case why == "" && c.Builder.Retracts(a):
+		why = "the aggregate keeps its input, because its rows can change or a function needs all values"
+	}
+	if why != "" {
+		c.Add(s.hideOpen.KeyAt, "remove hide_open", "the open windows of %s cannot be hidden: %s", s.stream.name, why)
+	}
+}
+
 func (s *aggregateStep) checkResults(c *typeChecker) {
 	a := s.operator
 	if a.State != nil && c.Builder.Retracted(a) {
@@ -348,6 +369,9 @@ func (s *aggregateStep) checkResults(c *typeChecker) {
 		if counts && a.Emit == plan.EmitCloses { // a full window can still change
 			a.Emit, a.OnlyFull = plan.EmitUpdates, true
 		}
+	}
+	if a.Windows != nil && a.Windows.HidesOpen {
+		s.checkHidden(c)
 	}
 	if a.Late != nil {
 		c.checkLateness(s.stepDecl, a.Late)

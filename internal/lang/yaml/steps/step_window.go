@@ -3,7 +3,6 @@ package steps
 import (
 	"cmp"
 	"strconv"
-	"strings"
 
 	"github.com/tridentd/tridentd/internal/lang/diag"
 	"github.com/tridentd/tridentd/internal/lang/setting"
@@ -71,6 +70,11 @@ func windowField() *setting.Field {
 				Default: "unlimited, or 7d if a sink or a state receives all results",
 				Doc:     "How long closed windows are kept, in batch time (event time for sessions).",
 			},
+			{
+				Name: "hide_open", Kind: setting.Bool, Default: "false",
+				Doc: "Stores a sliding window or a session in the state only once it has closed. A row then costs the same " +
+					"however many sliding windows hold it. Changing this needs a rebuild.",
+			},
 		},
 	}
 }
@@ -80,7 +84,8 @@ type windowStep struct {
 	windows *plan.Windows // set by check
 }
 
-func (s *windowStep) text() string {
+// definition describes the boundaries of the windows.
+func (s *windowStep) definition() string {
 	op, arg := s.n.Operator()
 	text := "window " + op + " "
 	if op == "count" {
@@ -104,19 +109,26 @@ func (s *windowStep) text() string {
 	if n := s.n.Get("by"); n.Str() == "batch" {
 		text += " by batch time"
 	}
+	return text
+}
+
+func (s *windowStep) text() string {
+	text := s.definition()
 	if n := s.n.Get("late"); n != nil {
 		text += " late to " + n.Text
 	}
 	if n := s.n.Get("retention"); n != nil {
 		text += " kept " + n.Duration.String()
 	}
+	if s.hidesOpen() {
+		text += " hides open"
+	}
 	return text
 }
 
-func (s *windowStep) definition() string {
-	text, _, _ := strings.Cut(s.text(), " kept ")
-	text, _, _ = strings.Cut(text, " late to ")
-	return text
+func (s *windowStep) hidesOpen() bool {
+	n := s.n.Get("hide_open")
+	return n != nil && n.Bool
 }
 
 func (s *windowStep) check(c *typeChecker, p *path) {
@@ -128,7 +140,7 @@ func (s *windowStep) check(c *typeChecker, p *path) {
 	if !ok {
 		return
 	}
-	p.window, s.windows = s, &plan.Windows{Shape: shape, Retention: s.retention(c.m)}
+	p.window, s.windows = s, &plan.Windows{Shape: shape, Retention: s.retention(c.m), HidesOpen: s.hidesOpen()}
 	if s.windows.ByEventTime() {
 		c.needsTime("a window", s.stepDecl, p)
 	} else if late := s.lates[0]; late != nil {
