@@ -20,6 +20,7 @@ import (
 	"github.com/tridentd/tridentd/internal/op/aggregate"
 	"github.com/tridentd/tridentd/internal/op/custom"
 	"github.com/tridentd/tridentd/internal/op/keyedwindow"
+	"github.com/tridentd/tridentd/internal/op/sliding"
 	"github.com/tridentd/tridentd/internal/op/ttl"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -57,7 +58,8 @@ func Aggregate[K comparable, T any](g Grouped[K, T], name string, a agg.Aggregat
 		Aggregate: keyedwindow.Aggregate{Merge: a.Merge, Update: a.Update, Lists: lists, Custom: p.customOf("aggregate "+name, a)},
 		State:     name, Key: g.codec.Columns(), Values: a.Columns(), Windows: windows,
 		Zero: func() []byte { return zero(a) }, Mergeable: mergeable, Appends: lists,
-		Step: name, Late: func() aggregate.LateRows { return g.windows.late.handling(&s.stateRows) },
+		HidesOpen: p.checkHidden(name, windows, a.Columns()),
+		Step:      name, Late: func() aggregate.LateRows { return g.windows.late.handling(&s.stateRows) },
 	}.Exchange(name)
 	if windows == nil {
 		e.Deletable = &plan.Deletable{State: name}
@@ -79,6 +81,9 @@ func Aggregate[K comparable, T any](g Grouped[K, T], name string, a agg.Aggregat
 			p.define(g.s.trail, st, "group", "window "+windows.Shape.String(), "aggregate")
 		}
 	} else {
+		if e.Rows().HidesOpen {
+			g.addSlides(e.Rows())
+		}
 		g.exchange(name, a, e)
 		p.define(g.s.trail, name, "group", "aggregate")
 	}
@@ -126,6 +131,9 @@ func (g Grouped[K, T]) exchange(name string, a agg.Aggregation[T], e *plan.Excha
 		switch {
 		case g.windows == nil:
 			return c.add
+		case e.Rows() != nil && e.Rows().HidesOpen:
+			c.slides = &sliding.Sender{Windows: sliding.Number(g.windows.time), Results: index}
+			return c.addToSpan
 		case !g.windows.Simple():
 			c.layout = g.windows.time.Layout()
 			return func(rc *rec, v T) {
@@ -137,8 +145,9 @@ func (g Grouped[K, T]) exchange(name string, a agg.Aggregation[T], e *plan.Excha
 	})
 }
 
-// groupKey identifies a group of values in a combine. With windows, start is the start of the window. With a TTL in
-// event time, start numbers a run of values during which the key cannot expire (see ttl.Runs). Otherwise it is 0.
+// groupKey identifies a group of values in a combine. With windows, start is the start of the window. If open windows
+// are hidden, it is the packed sliding.Span of the values. With a TTL in event time, start numbers a run of values during
+// which the key cannot expire (see ttl.Runs). Otherwise it is 0.
 type groupKey[K comparable] struct {
 	start int64
 	key   K
@@ -182,6 +191,7 @@ type combine[K comparable, T any] struct {
 	late   push[T]        // receives late rows; if nil, they are rejected
 	layout window.Layout
 	starts []int64
+	slides *sliding.Sender // nil unless the state hides its open windows
 }
 
 // combineMemory estimates the memory that a combine uses.
@@ -259,6 +269,9 @@ func (c *combine[K, T]) reset(rc *rec) {
 	if c.g.windows != nil {
 		c.mark = rc.tc.Watermark(c.p.exchanges[c.index].OwnState().TimeSources)
 	}
+	if c.slides != nil {
+		c.slides.Begin(rc.tc)
+	}
 	c.clear(rc)
 }
 
@@ -324,7 +337,7 @@ func (c *combine[K, T]) put(rc *rec, start int64, v T) bool {
 		return false
 	}
 	if c.timed {
-		c.runKey, _ = c.g.encode(c.runKey[:0], k) // the key is encoded again below, which reports any error
+		c.runKey, _ = c.encode(c.runKey[:0], k) // the key is encoded again below, which reports any error
 		k.start = int64(c.runs.Of(c.runKey, rc.time))
 	}
 	var slot int32
@@ -340,7 +353,7 @@ func (c *combine[K, T]) put(rc *rec, start int64, v T) bool {
 		slot, known = c.slots[k]
 	}
 	if !known {
-		keys, err := c.g.encode(c.keys, k)
+		keys, err := c.encode(c.keys, k)
 		if err != nil {
 			rc.bad("group by", err)
 			return false
@@ -473,8 +486,11 @@ func (c *combine[K, T]) fail(rc *rec, k groupKey[K], err error) {
 		"the state is as it was before this batch; use a wider type").At(rc.tc.Partition, rc.offset))
 }
 
-func (g *Grouped[K, T]) encode(dst []byte, k groupKey[K]) ([]byte, error) {
-	if g.windows != nil {
+func (c *combine[K, T]) encode(dst []byte, k groupKey[K]) ([]byte, error) {
+	g := &c.g
+	if c.slides != nil {
+		dst = c.slides.AppendSpan(dst, sliding.Unpack(k.start))
+	} else if g.windows != nil {
 		dst = value.AppendKeyTime(dst, k.start)
 		if w := g.windows.time; w.Slide != 0 {
 			dst = value.AppendKeyTime(dst, w.End(k.start))
@@ -500,11 +516,18 @@ func (c *combine[K, T]) flush(rc *rec) {
 			cells = c.runs.AppendSpan(cells, c.latest[slot])
 		}
 		c.cells = c.locator.appendDelta(rc, cells, c.table, slot, key)
-		if err := rc.send(c.index, key, c.cells); err != nil {
+		if err := c.send(rc, key, c.cells); err != nil {
 			rc.fail(batch.NewError(batch.Permanent, batch.CodeBatchTooLarge, "aggregate", err, "lower the batch's MaxRecords"))
 			return
 		}
 	}
+}
+
+func (c *combine[K, T]) send(rc *rec, key, cells []byte) error {
+	if c.slides != nil {
+		return c.slides.Send(key, cells)
+	}
+	return rc.send(c.index, key, cells)
 }
 
 // Total is the aggregate of one key's values in one batch.

@@ -119,6 +119,7 @@ func results[R any, K comparable](s *State[K], what string, kind plan.Emit) Stre
 	s.readAs(reflect.TypeFor[R]())
 	st.Emit |= kind
 	if kind != plan.EmitCloses {
+		s.checkShown("Updates")
 		st.NeedWholeRows()
 	}
 	s.stage(step)

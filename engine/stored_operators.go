@@ -16,6 +16,7 @@ import (
 	"github.com/tridentd/tridentd/internal/op/gotype"
 	"github.com/tridentd/tridentd/internal/op/join"
 	"github.com/tridentd/tridentd/internal/op/keyedwindow"
+	"github.com/tridentd/tridentd/internal/op/sliding"
 	"github.com/tridentd/tridentd/internal/op/ttl"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -164,6 +165,7 @@ func (r reshaping) cells(e *plan.Exchange, cells aggport.Types) rewriters {
 	whole := func(stored []byte) ([]byte, error) { return cells.Rewrite(stored, edit) }
 	lists := func(stored []byte) ([]byte, error) { return cells.Rewrite(stored, ofLists) }
 	all := rewriters{plan.RoleNamed: wholeRows(whole), plan.RoleTTL: ttl.RewritePeriods(len(schema.Key), whole)}
+	all[plan.RoleSlides] = sliding.Rewrite(whole)
 	if e.Process() != nil {
 		if windows, ok := e.NewOperator().(keyedwindow.Rewriter); ok {
 			all[plan.RoleOpen] = keyedwindow.Rewrite(windows, whole, lists)

@@ -110,6 +110,7 @@ func follow[R any](s *stateRows, decode func(stateRow) (R, error)) Updating[R] {
 		flow: &flow{p: s.p, sources: s.sources, trail: s.trail.downstream(&step), at: []*int{&s.exchange.Parallel}},
 	}
 	rows := s.exchange.Rows()
+	s.checkShown("FromState")
 	rows.Emit |= plan.EmitUpdates | plan.EmitDeletes
 	rows.NeedWholeRows()
 	if s.keyed != nil || rows.Schema.Window != nil {

@@ -116,7 +116,7 @@ func WindowsBy[T any](at func(T) time.Time, w window.Windows, opts ...WindowOpti
 	for _, o := range opts {
 		o(&set)
 	}
-	return RowWindows[T]{plan.Windows{Shape: w, Retention: set.retention}, set.hasRetention, at}
+	return RowWindows[T]{plan.Windows{Shape: w, Retention: set.retention, HidesOpen: set.hidesOpen}, set.hasRetention, at}
 }
 
 func (w RowWindows[T]) check(sources []*sourceDef) error {
@@ -125,6 +125,8 @@ func (w RowWindows[T]) check(sources []*sourceDef) error {
 		return err
 	case w.windows.Shape.BatchTime():
 		return errors.New("the windows go by batch time, not by the rows' own; use NewValues and GroupByWindow")
+	case w.windows.HidesOpen:
+		return errors.New("windows of rows that can change do not support HideOpenWindows; remove the option")
 	case w.windows.Retention < 0:
 		return errors.New("the retention is negative")
 	case w.windows.ByEventTime() && !haveWatermarks(sources):

@@ -52,6 +52,7 @@ type WindowOption func(*windowSettings)
 type windowSettings struct {
 	retention    time.Duration
 	hasRetention bool
+	hidesOpen    bool
 }
 
 // DefaultRetention is the default of [Retention] for a state whose results all reach a sink or another state.
@@ -63,7 +64,10 @@ const DefaultRetention = plan.DefaultRetention
 // Without it, closed windows stay indefinitely. If a sink or another state receives all results, with no step such as a
 // filter in between, they stay for [DefaultRetention].
 func Retention(d time.Duration) WindowOption {
-	return func(w *windowSettings) { *w = windowSettings{retention: d, hasRetention: true} }
+	return func(w *windowSettings) {
+		w.retention = d
+		w.hasRetention = true
+	}
 }
 
 // GroupByWindow groups values by window and key. Tumbling, sliding and session windows use event time unless w has
@@ -82,6 +86,7 @@ func GroupByWindow[K comparable, T any](s Stream[T], w window.Windows, key func(
 		o(&set)
 	}
 	g.windows = &windows[T]{Windows: plan.Windows{Shape: w, Retention: set.retention}, hasRetention: set.hasRetention}
+	g.windows.HidesOpen = set.hidesOpen
 	if !s.timed && g.windows.ByEventTime() {
 		s.p.errorf("GroupByWindow: the stream has no event time; call EventTime on each of its sources, and group before any BatchAggregate")
 	}
@@ -97,6 +102,9 @@ func GroupByWindow[K comparable, T any](s Stream[T], w window.Windows, key func(
 	line := fmt.Sprintf("  window %s", w)
 	if g.windows.Simple() {
 		line = fmt.Sprintf("  window of %s, offset %s", time.Duration(w.Size()), time.Duration(w.OffsetNanos()))
+	}
+	if set.hidesOpen {
+		line += ", hidden while open"
 	}
 	s.p.describe("%s, kept %s", line, set.retention)
 	if !set.hasRetention { // it is chosen later, for each state

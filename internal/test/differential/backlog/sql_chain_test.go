@@ -276,7 +276,7 @@ func (c *sqlChain) over() (bounded, plain string) {
 // windows returns a function that gives each row its windows, and the plain subquery that does the same.
 func (c *sqlChain) windows() (bounded, plain string) {
 	slide := pick(c.r, 4, 6, 12)
-	size := slide * pick(c.r, 1, 1, 2)
+	size := slide * pick(c.r, 1, 1, 2, 8)
 	call := fmt.Sprintf("tumble(at, interval '%ds'", size)
 	if slide < size {
 		call = fmt.Sprintf("hop(at, interval '%ds', interval '%ds'", slide, size)

@@ -81,11 +81,16 @@ func (c *chain) window(s stream) stream {
 	if c.sometimes(3, "short retention") {
 		retention = time.Second
 	}
+	options := []engine.WindowOption{engine.Retention(retention)}
+	if (shape.Kind() == window.OfSession || shape.Slide() != 0) && c.sometimes(2, "hidden open windows") {
+		settings += ", hide_open: true"
+		options = append(options, engine.HideOpenWindows())
+	}
 	out := stream{order: timeOrder, inexact: s.inexact, retimed: true}
 	name := c.declare(s.name, fmt.Sprintf("window: {%s, retention: %s}", settings, retention),
 		"group_by: [k]", "aggregate: {x: sum(v)}")
 	out.name = c.declare(name, fmt.Sprintf("set: {lane: '0', v: x %% %d, at: window_end}", modulus), rekeyStep, keep)
-	byWindow := engine.GroupByWindow(s.events, shape, keyOf, "k", engine.Retention(retention))
+	byWindow := engine.GroupByWindow(s.events, shape, keyOf, "k", options...)
 	sums := engine.Aggregate(byWindow, name, agg.SumOf("v", valueOf))
 	out.events = engine.Map(engine.Closed[int64](sums), func(w engine.Result[int64, int64]) event {
 		return rekeyed(event{V: w.Value % modulus})
