@@ -133,6 +133,10 @@ func (t *test) endSubtest(e event) {
 	}
 }
 
+// longOutput is the number of lines beyond which the first one is repeated. The logs of a test's processes follow the
+// message that says why it has failed, and an excerpt from the end would lack that.
+const longOutput = 10
+
 func (s *suite) end(e event) {
 	t := s.running[e.Test]
 	delete(s.running, e.Test)
@@ -140,6 +144,9 @@ func (s *suite) end(e event) {
 		for _, o := range t.output {
 			fmt.Fprint(s.out, o.Output)
 		}
+	}
+	if e.Action == "fail" && len(t.output) > longOutput {
+		fmt.Fprintf(s.out, "the first message of %s: %s\n", e.Test, strings.TrimSpace(t.output[0].Output))
 	}
 	fmt.Fprintf(s.results, "%s\t%.1f\t%s\t%s\n", e.Action, t.seconds+e.Elapsed, s.name, e.Test)
 }

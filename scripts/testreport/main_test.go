@@ -77,3 +77,23 @@ func TestReportKeepsOutputAfterAPass(t *testing.T) {
 		}
 	}
 }
+
+func TestReportRepeatsTheCauseAfterALongLog(t *testing.T) {
+	events := []event{{Action: "run", Test: "TestBad"}, {Action: "output", Test: "TestBad", Output: "    a_test.go:1: exit 4\n"}}
+	for range longOutput {
+		events = append(events, event{Action: "output", Test: "TestBad", Output: "a log line\n"})
+	}
+	var in, out, results strings.Builder
+	for _, e := range append(events, event{Action: "fail", Test: "TestBad"}) {
+		e.Package = "p"
+		if err := json.NewEncoder(&in).Encode(e); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := report(strings.NewReader(in.String()), &out, &results); err != nil {
+		t.Fatal(err)
+	}
+	if want := "a log line\nthe first message of TestBad: a_test.go:1: exit 4\n"; !strings.HasSuffix(out.String(), want) {
+		t.Errorf("output:\n%s\nwant the end:\n%s", &out, want)
+	}
+}
