@@ -13,7 +13,8 @@
 //     only the first, and ends with an opstate.Map, with its length. The keys of the map are end and start, and its
 //     index is in the operator's own state. From semantics version 8, a key that gets over 256 open sessions lists
 //     none until all have closed. The lists are then directly followed by a zero byte and the fields of
-//     indexedSessions. Their map has the end of each session as a key, and its start and content as the value.
+//     indexedSessions. Their map has the end of each session as a key, and its start and content as the value. From
+//     semantics version 10, the bytes 0x81 0x00 precede all that if none of the open sessions has a row.
 //   - Count: varint number of rows so far, a list of open windows (varint start, content), and a list of runs of closed
 //     ones (varint first start, varint start after the last, varint batch time at which they expire). While a window
 //     has chunks, the varint window size follows.

@@ -1,6 +1,7 @@
 package keyedwindow
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"math"
@@ -38,6 +39,8 @@ type Session struct {
 	// inOneValue turns the maps of sessions off. Tests compare them with this layout.
 	inOneValue bool
 
+	hasNoOpenRows bool // none of the key's open sessions has a row
+
 	open    []session // of indexed sessions, only those that the batch needs
 	indexed indexedSessions
 	byEnd   opstate.Map // the indexed sessions
@@ -65,6 +68,9 @@ type session struct {
 }
 
 type span struct{ start, end int64 }
+
+// noOpenRowsMark begins a value with Session.hasNoOpenRows. No encoder writes a number that way.
+var noOpenRowsMark = []byte{0x81, 0}
 
 // alone returns the end of a session whose only value is at t.
 func (o *Session) alone(t int64) int64 { return opstate.Plus(t, o.Gap) }
@@ -199,17 +205,12 @@ func (d *Delta) Reject(c *plan.KeyContext, step string, gap int64) {
 
 // write updates the output and emits its changes. It also closes sessions and expires closed ones.
 func (o *Session) write(c *plan.KeyContext, key []byte) error {
-	for _, w := range o.was {
-		if i, _ := o.touched(w.start, w.start); i == len(o.open) || o.open[i].span != w.span {
-			if err := o.removeRow(c, key, w.span); err != nil {
-				return err
-			}
-			if o.Emit&plan.EmitDeletes != 0 {
-				o.row = appendRow(o.row[:0], Row{Kind: Merged, Start: w.start, End: w.end})
-				if err := c.Emit(o.row); err != nil {
-					return err
-				}
-			}
+	// Open sessions from before HidesOpen was set have rows, which must be deleted as they grow.
+	hadOpen := len(o.was) > 0 || o.indexed.count > 0
+	o.hasNoOpenRows = o.HidesOpen && (o.hasNoOpenRows || !hadOpen)
+	if !o.hasNoOpenRows {
+		if err := o.removeOutgrown(c, key); err != nil {
+			return err
 		}
 	}
 	if err := o.publish(c, key); err != nil {
@@ -222,16 +223,20 @@ func (o *Session) write(c *plan.KeyContext, key []byte) error {
 	return o.close(c, key)
 }
 
-// removeRow removes the row of an open session that has grown. If open sessions are hidden, only those from before that
-// setting have one.
-func (o *Session) removeRow(c *plan.KeyContext, key []byte, s span) error {
-	o.key = sessionKey(o.key[:0], s.start, s.end, key)
-	if o.HidesOpen {
-		if _, exists, err := c.Output.Get(o.key); !exists {
-			return err
+// removeOutgrown removes the rows of the open sessions that have grown or merged.
+func (o *Session) removeOutgrown(c *plan.KeyContext, key []byte) error {
+	for _, w := range o.was {
+		if i, _ := o.touched(w.start, w.start); i == len(o.open) || o.open[i].span != w.span {
+			o.key = sessionKey(o.key[:0], w.start, w.end, key)
+			c.Output.Delete(o.key)
+			if o.Emit&plan.EmitDeletes != 0 {
+				o.row = appendRow(o.row[:0], Row{Kind: Merged, Start: w.start, End: w.end})
+				if err := c.Emit(o.row); err != nil {
+					return err
+				}
+			}
 		}
 	}
-	c.Output.Delete(o.key)
 	return nil
 }
 
@@ -316,7 +321,7 @@ func (o *Session) send(c *plan.KeyContext, kind RowKind, why plan.Emit, s *sessi
 
 // Wake implements plan.Operator.
 func (o *Session) Wake(val []byte) int64 {
-	r := enc.NewReader(val)
+	r := enc.NewReader(bytes.TrimPrefix(val, noOpenRowsMark))
 	first := int64(math.MaxInt64)
 	for range r.Count(1) {
 		r.Varint()
@@ -342,6 +347,9 @@ func (o *Session) Retime(row plan.StoredRow, _ plan.Retimed) (val []byte, wake i
 }
 
 func (o *Session) store(dst []byte) []byte {
+	if o.hasNoOpenRows {
+		dst = append(dst, noOpenRowsMark...)
+	}
 	dst = binary.AppendUvarint(dst, uint64(len(o.open)))
 	for i := range o.open {
 		s := &o.open[i]
@@ -366,6 +374,7 @@ func (o *Session) load(b []byte) error {
 	o.closed = o.closed[:0]
 	o.root = nil
 	o.indexed = indexedSessions{}
+	b, o.hasNoOpenRows = bytes.CutPrefix(b, noOpenRowsMark)
 	if b == nil {
 		return nil
 	}
