@@ -40,7 +40,7 @@ const (
 	waitingPart = 1
 )
 
-// operator computes the windows of each group in order, with a constant number of merges for each. It never subtracts,
+// operator computes the windows of each group in order, with a constant number of merges for each. It subtracts no row,
 // so it serves minima, floats and sketches as it does counts. The method is that of van Herk, Gil and Werman.
 //
 // The windows are divided into blocks as long as the longest span, so the span of a row reaches the end of the block in
@@ -54,8 +54,12 @@ type operator struct {
 
 	next       int64       // the windows before this one have been emitted
 	running    partial     // of the spans that have begun in the current block
+	counts     partial     // the sum of the differences that have begun: see operator_counts.go
 	pending    opstate.Map // the partial results of the spans that have not begun, by their start and end
 	remainders opstate.Map // by the end of a remainder: the result of those of the current block that are at least as long
+
+	differences []difference
+	noCounts    partial // the cells of a difference that changes nothing
 
 	sum, result   partial
 	key, buf, val []byte
@@ -84,6 +88,9 @@ func (o *operator) Key(c *plan.KeyContext, group, old []byte, deltas [][]byte) (
 			return nil, false, err
 		}
 	}
+	if err := o.addDifferences(); err != nil {
+		return nil, false, err
+	}
 	open, remains, err := o.emitBefore(o.windows.FirstOpen(c.Now))
 	if err != nil || !remains {
 		return nil, false, err
@@ -98,18 +105,17 @@ func (o *operator) load(c *plan.KeyContext, group, old []byte) error {
 	o.next = v.next
 	o.pending.Open(c.Index, pendingMap, v.pending)
 	o.remainders.Open(c.Index, remaindersMap, v.remainders)
-	o.running.reset()
-	if err != nil {
-		return err
-	}
-	return o.running.addEncoded(v.running)
+	o.running.set(v.running)
+	o.counts.set(v.counts)
+	o.differences = o.differences[:0]
+	return err
 }
 
 func (o *operator) save(wake int64) []byte {
-	o.buf = o.running.append(o.buf[:0])
 	o.val = enc.AppendVarint(o.val[:0], wake)
 	o.val = enc.AppendVarint(o.val, o.next)
-	o.val = enc.AppendBytes(o.val, o.buf)
+	o.val = enc.AppendBytes(o.val, o.running.cells)
+	o.val = enc.AppendBytes(o.val, o.counts.cells)
 	o.val = o.pending.AppendSaved(o.val)
 	o.val = o.remainders.AppendSaved(o.val)
 	return o.val
@@ -117,8 +123,8 @@ func (o *operator) save(wake int64) []byte {
 
 // storedValue has the fields of a group's value.
 type storedValue struct {
-	wake, next                   int64
-	running, pending, remainders []byte
+	wake, next                           int64
+	running, counts, pending, remainders []byte
 }
 
 func readValue(b []byte) (storedValue, error) {
@@ -126,7 +132,7 @@ func readValue(b []byte) (storedValue, error) {
 		return storedValue{next: math.MinInt64}, nil
 	}
 	r := enc.NewReader(b)
-	return storedValue{r.Varint(), r.Varint(), r.Bytes(), r.Bytes(), r.Bytes()}, r.Done()
+	return storedValue{r.Varint(), r.Varint(), r.Bytes(), r.Bytes(), r.Bytes(), r.Bytes()}, r.Done()
 }
 
 // boundary returns the first window of a block that is not before the given one.
@@ -142,40 +148,37 @@ func (o *operator) add(d delta) error {
 			return err
 		}
 	}
-	if s.IsEmpty() {
-		return nil
-	}
-	boundary := o.boundary(s.From)
 	switch {
-	case s.To >= boundary:
-		return o.addPending(s, 1, d.cells)
+	case s.IsEmpty():
+		return nil
 	case len(d.inverse) > 0:
-		if err := o.addPending(Span{s.From, boundary}, 1, d.cells); err != nil {
-			return err
-		}
-		return o.addPending(Span{s.To, boundary}, -1, d.inverse)
+		return o.noteCounts(s, d)
+	case s.To >= o.boundary(s.From):
+		return o.addPending(s, d.cells)
 	}
 	for number := s.From; number < s.To; number++ { // the row has missed its first windows
-		if err := o.addPending(Span{number, number + 1}, 1, d.cells); err != nil {
+		if err := o.addPending(Span{number, number + 1}, d.cells); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// addPending adds cells to a span that either reaches the end of its block, or has a single window.
-func (o *operator) addPending(s Span, weight int64, cells []byte) error {
+// pendingKey returns a key of o.pending, which is valid until o.key is used again.
+func (o *operator) pendingKey(s Span) []byte {
 	o.key = opstate.AppendTime(opstate.AppendTime(o.key[:0], s.From), s.To)
-	known, _ := o.pending.Get(o.key)
-	o.sum.reset()
-	if err := o.sum.addEncoded(known); err != nil {
+	return o.key
+}
+
+// addPending adds cells to a span that either reaches the end of its block, or has a single window.
+func (o *operator) addPending(s Span, cells []byte) error {
+	key := o.pendingKey(s)
+	known, _ := o.pending.Get(key)
+	o.sum.set(known)
+	if err := o.sum.add(cells); err != nil {
 		return err
 	}
-	if err := o.sum.add(weight, cells); err != nil {
-		return err
-	}
-	o.buf = o.sum.append(o.buf[:0])
-	o.pending.Set(o.key, o.buf)
+	o.pending.Set(key, o.sum.cells)
 	return nil
 }
 
@@ -203,7 +206,7 @@ func (o *operator) emitBefore(end int64) (next int64, remains bool, _ error) {
 // close computes and emits the next window.
 func (o *operator) close(number int64) error {
 	boundary := o.boundary(number)
-	o.result.reset()
+	o.result.set(nil)
 	if err := o.begin(number, boundary); err != nil {
 		return err
 	}
@@ -211,19 +214,20 @@ func (o *operator) close(number int64) error {
 		if err := o.accumulate(boundary); err != nil {
 			return err
 		}
-	}
-	if number == boundary || o.running.weight == 0 {
-		o.running.reset()
+		o.running.set(nil)
 	}
 	if shortest, ok := o.remainders.Front(); ok {
-		if err := o.result.addEncoded(shortest.Value); err != nil {
+		if err := o.result.add(shortest.Value); err != nil {
 			return err
 		}
 		if opstate.TimeOf(shortest.Key) == number+1 {
 			o.remainders.Delete(shortest.Key)
 		}
 	}
-	if err := o.result.add(0, o.running.cells); err != nil || o.result.isEmpty() {
+	if err := o.result.add(o.running.cells); err != nil || o.result.isEmpty() {
+		return err
+	}
+	if err := o.result.add(o.counts.cells); err != nil {
 		return err
 	}
 	return o.emit(number, o.result.cells)
@@ -234,10 +238,12 @@ func (o *operator) begin(number, boundary int64) error {
 	for e, ok := o.pending.Front(); ok && opstate.TimeOf(e.Key) == number; e, ok = o.pending.Front() {
 		end := opstate.TimeOf(e.Key[opstate.TimeSize:])
 		into := &o.running
-		if end < boundary {
+		if end == number {
+			into = &o.counts
+		} else if end < boundary {
 			into = &o.result
 		}
-		if err := into.addEncoded(e.Value); err != nil {
+		if err := into.add(e.Value); err != nil {
 			return err
 		}
 		if end > boundary {
@@ -255,14 +261,13 @@ func (o *operator) begin(number, boundary int64) error {
 func (o *operator) accumulate(boundary int64) error {
 	waiting := o.c.Index.Part(waitingPart)
 	block := opstate.AppendTime(nil, boundary)
-	o.sum.reset()
+	o.sum.set(nil)
 	for row, remainder := range waiting.Scan(block, block) {
-		if err := o.sum.addEncoded(remainder); err != nil {
+		if err := o.sum.add(remainder); err != nil {
 			return err
 		}
 		o.key = opstate.AppendTime(o.key[:0], ^opstate.TimeOf(row[opstate.TimeSize:]))
-		o.buf = o.sum.append(o.buf[:0])
-		o.remainders.Set(o.key, o.buf)
+		o.remainders.Set(o.key, o.sum.cells)
 		waiting.Delete(row)
 	}
 	return nil

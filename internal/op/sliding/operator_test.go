@@ -20,13 +20,17 @@ import (
 // result is a count and a maximum, of which only the first can be cancelled.
 type result struct{ count, most int64 }
 
-func (r result) with(other result) result { return result{r.count + other.count, max(r.most, other.most)} }
+func (r result) with(other result) result {
+	return result{r.count + other.count, max(r.most, other.most)}
+}
 
 func (r result) cells() []byte {
 	return value.AppendBinary(append(aggcell.AppendCount(nil, r.count), byte(aggcell.TagMax)), value.IntOf(r.most))
 }
 
-type fataler interface{ Fatalf(format string, args ...any) }
+type fataler interface {
+	Fatalf(format string, args ...any)
+}
 
 func resultOf(t fataler, cells []byte) result {
 	values, err := aggcell.Results(nil, cells)
@@ -166,5 +170,27 @@ func TestASlideCostsTheSameInLongerWindows(t *testing.T) {
 	}
 	if hour, day := bytesMoved(60), bytesMoved(1440); day > hour*5/4 {
 		t.Errorf("the operator moves %d bytes with 1,440 windows for each row, and %d with 60", day, hour)
+	}
+}
+
+// A task that is short of memory sends its groups in several deltas, which also cuts the counts of distinct values.
+func TestTheStoredValueDoesNotDependOnTheDeltas(t *testing.T) {
+	layout := &state.Window{Size: 12 * milli, Slide: milli}
+	rows := func(count int64) delta { return delta{span: Span{5, 17}, cells: result{count, 7}.cells()} }
+	counts := func(from, to int64) delta {
+		return delta{Span{from, to}, result{count: 1}.cells(), result{count: -1}.cells()}
+	}
+	whole, cut := newGroup(t, layout, 1), newGroup(t, layout, 1)
+	whole.run(0, rows(3), counts(5, 17))
+	cut.run(0, rows(1), rows(2), counts(9, 17), counts(5, 7), counts(7, 9))
+	for now := int64(0); whole.val != nil; now += milli {
+		if !bytes.Equal(whole.val, cut.val) {
+			t.Fatalf("at %d, the values are %x and %x", now, whole.val, cut.val)
+		}
+		whole.run(now)
+		cut.run(now)
+	}
+	if len(cut.emitted) != 12 {
+		t.Errorf("%d windows are emitted, want 12", len(cut.emitted))
 	}
 }

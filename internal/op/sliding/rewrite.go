@@ -13,31 +13,25 @@ import (
 
 // Rewrite converts the cells in the rows of a state with plan.RoleSlides.
 func Rewrite(cells plan.RewriteValue) plan.RewriteRow {
-	rewritePartial := func(b []byte) ([]byte, error) {
-		if len(b) == 0 {
-			return b, nil
-		}
-		r := enc.NewReader(b)
-		weight := r.Varint()
-		converted, err := cells(r.Rest())
-		return append(enc.AppendVarint(nil, weight), converted...), err
-	}
 	return func(row plan.StoredRow) ([]byte, error) {
 		if state.IsIndexKey(row.Key) {
-			return rewritePartial(row.Value)
+			return cells(row.Value)
 		}
 		v, err := readValue(row.Value)
 		if err != nil {
 			return nil, err
 		}
-		running, err := rewritePartial(v.running)
-		if err != nil {
-			return nil, err
-		}
 		out := enc.AppendVarint(enc.AppendVarint(nil, v.wake), v.next)
-		out = enc.AppendBytes(out, running)
+		for _, total := range [][]byte{v.running, v.counts} {
+			if len(total) > 0 {
+				if total, err = cells(total); err != nil {
+					return nil, err
+				}
+			}
+			out = enc.AppendBytes(out, total)
+		}
 		for _, saved := range [][]byte{v.pending, v.remainders} {
-			if saved, err = opstate.RewriteMap(saved, rewritePartial); err != nil {
+			if saved, err = opstate.RewriteMap(saved, cells); err != nil {
 				return nil, err
 			}
 			out = enc.AppendBytes(out, saved)

@@ -55,7 +55,8 @@ func (s *Sender) announce(span Span) error {
 type delta struct {
 	span  Span
 	cells []byte
-	// inverse, unless it is empty, has the cells that cancel those.
+	// inverse is empty for the cells of rows. For counts of distinct values it has the cells that cancel them. Those
+	// values are from rows that have the windows of the span too.
 	inverse []byte
 }
 
