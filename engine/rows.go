@@ -39,6 +39,8 @@ type outbox struct {
 	rows  [][]byte
 	block []byte
 
+	keepsTimestamps bool // see forwardTimestamps
+
 	bytes   int
 	account spill.Account
 }
@@ -85,7 +87,7 @@ func (o *outbox) begin(rc *rec, key []byte, side int) (slot int, row []byte) {
 		o.keys[slot] = append(o.keys[slot][:0], key...)
 		o.rows[slot] = o.rows[slot][:0]
 	}
-	return slot, appendRowHeader(o.rows[slot], rc, side, false)
+	return slot, appendRowHeader(o.rows[slot], rc, side, o.keepsTimestamps)
 }
 
 // appendRowHeader appends the part of a row that precedes the current value.
@@ -298,6 +300,7 @@ func sendRows[T any](
 	s.p.noteSent(e, reflect.TypeFor[T]())
 	attachExchange(s, index, func(b *builder) push[T] {
 		o, keys := outboxOf(b, e, index, parts), place(b)
+		o.keepsTimestamps = slices.Contains(s.p.stamping.forwarders, &e.Parallel)
 		var cur T
 		var of *rec
 		put := func(key []byte) bool {
