@@ -349,7 +349,7 @@ func TestLargeHashIsRewrittenInPieces(t *testing.T) {
 	db, err := redisdb.Open(s.Redis, "")
 	check(t, err)
 	defer db.Close()
-	_, err = db.Do(s.ctx, redisdb.Command{"HDEL", s.Name, "ghost"}, // as docs/reference/sinks.md says
+	_, err = db.Do(s.ctx, redisdb.Command{"HDEL", s.Name, "ghost"}, // as internal/runtime/deliver/README.md says
 		redisdb.Command{"HINCRBY", "{" + s.Name + "}:tridentd:progress", "rows", "-1"})
 	check(t, err)
 	check(t, l.run())
