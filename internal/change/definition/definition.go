@@ -65,7 +65,7 @@ func cellsOf(p *plan.Plan) map[string][]byte {
 }
 
 // Defines reports whether a stored definition is that of p. Older builds did not store the kinds of cells, or the
-// optional settings, and gave sinks no failure states.
+// optional settings, gave sinks no failure states, and did not hide the open windows of operators.
 func Defines(encoded []byte, p *plan.Plan) bool {
 	was, err := Decode(encoded)
 	if err != nil {
@@ -105,6 +105,7 @@ func Defines(encoded []byte, p *plan.Plan) bool {
 			d.States[i].Unnamed = plan.UnnamedJoin{}
 		}
 	}
+	showOpenWindows(&d, &was)
 	was.States = withoutFailures(&was)
 	d.States = withoutFailures(&d)
 	d.Roles = was.Roles
@@ -116,6 +117,19 @@ func Defines(encoded []byte, p *plan.Plan) bool {
 		d.States[i].Cells = nil
 	}
 	return bytes.Equal(encoded, PlanFor(0, d).Definition)
+}
+
+// showOpenWindows makes the operators of d show their open windows if they did so in was.
+func showOpenWindows(d, was *plan.Definition) {
+	isNewSlides := func(name string) bool { return d.Roles.Is(name, plan.RoleSlides) && was.State(name) == nil }
+	d.States = slices.DeleteFunc(d.States, func(s plan.StateDefinition) bool { return isNewSlides(s.Schema.Name) })
+	for i := range d.States {
+		s := &d.States[i]
+		s.Joins = slices.DeleteFunc(slices.Clone(s.Joins), isNewSlides)
+		if old := was.State(s.Schema.Name); old != nil && d.Roles.IsOperator(s.Schema.Name) {
+			s.HidesOpen = s.HidesOpen && old.HidesOpen
+		}
+	}
 }
 
 func undecodable(sum uint64, err error) error {
