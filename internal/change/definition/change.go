@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/change/changeplan"
 	"github.com/tridentd/tridentd/internal/change/plandiff"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -44,6 +45,7 @@ func (f *Facts) ChangeTo(p *plan.Plan) (*Change, error) {
 	}
 	c := &Change{Plan: p, Is: Of(p), Stored: f.Schemas, Trimmed: f.First > 1, HasCommitted: f.Last > 0, Findings: findings}
 	c.Was = f.Definition(c.Is)
+	c.addEmptySlides()
 	c.markOutdated()
 	if err := c.readHistory(f); err != nil {
 		return nil, err
@@ -57,6 +59,24 @@ func (f *Facts) ChangeTo(p *plan.Plan) (*Change, error) {
 	c.Is = c.withSuccessors(c.Is)
 	c.restoreLogical()
 	return c, nil
+}
+
+// addEmptySlides adds to c.Was the states with plan.RoleSlides of the aggregates that begin to hide their open windows.
+// Such a state continues its owner's rows. If it counted as new, a fill would add the same records again.
+func (c *Change) addEmptySlides() {
+	for _, is := range c.Is.States {
+		name := is.Schema.Name
+		id := c.Is.Roles[name]
+		if id.Role != plan.RoleSlides || c.Was.State(name) != nil || c.Was.State(id.Owner) == nil {
+			continue
+		}
+		was := *c.Was.State(id.Owner)
+		was.Schema = is.Schema
+		was.Cells = nil
+		c.Was.States = append(c.Was.States, was)
+		sorting.Sort(c.Was.States, func(a, b plan.StateDefinition) int { return strings.Compare(a.Schema.Name, b.Schema.Name) })
+		c.Was.Roles = c.Was.Roles.With(plan.Roles{name: id})
+	}
 }
 
 // addReturningSources adds to c.Was the sources that an earlier change removed and that now resume from their

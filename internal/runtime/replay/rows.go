@@ -55,7 +55,7 @@ func (r *run) differentKeys(ctx context.Context, db *pebblestate.DB) (keys []Key
 	if was.BeganEarlier() {
 		reformed = convert.Reformed(r.plan)
 	}
-	for _, name := range convert.Dropped(stored) {
+	for _, name := range convert.Replaced(stored) {
 		reformed[name] = true
 	}
 	if len(r.outline.earlier) > 0 { // each release may choose other layouts, which all later ones can read

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -36,24 +37,37 @@ func Schemas(stored []state.Schema) []state.Schema {
 
 // Redefine gives a stored definition the states that its store has after the conversion.
 func Redefine(d *plan.Definition) {
-	schemas := make([]state.Schema, 0, len(d.States))
-	for _, s := range d.States {
-		schemas = append(schemas, s.Schema)
-	}
-	for _, t := range tasksBySchemas(schemas) {
-		def := d.States[slices.IndexFunc(d.States, func(s plan.StateDefinition) bool { return s.Schema.Name == t.from })]
-		d.States = slices.DeleteFunc(d.States, func(s plan.StateDefinition) bool { return slices.Contains(t.drops, s.Schema.Name) })
-		for _, def.Schema = range t.writes {
-			d.States = append(d.States, def)
-		}
-		slices.SortFunc(d.States, func(a, b plan.StateDefinition) int { return strings.Compare(a.Schema.Name, b.Schema.Name) })
+	d.States = redefined(d.States)
+	for i := range d.Retired {
+		d.Retired[i].States = redefined(d.Retired[i].States)
 	}
 }
 
-// Dropped returns those of a store's states that its conversion replaces with others.
-func Dropped(stored []state.Schema) (names []string) {
+// redefined is Redefine for a list of states, which it may modify.
+func redefined(states []plan.StateDefinition) []plan.StateDefinition {
+	schemas := make([]state.Schema, 0, len(states))
+	for _, s := range states {
+		schemas = append(schemas, s.Schema)
+	}
+	for _, t := range tasksBySchemas(schemas) {
+		def := states[slices.IndexFunc(states, func(s plan.StateDefinition) bool { return s.Schema.Name == t.from })]
+		states = slices.DeleteFunc(states, func(s plan.StateDefinition) bool { return slices.Contains(t.drops, s.Schema.Name) })
+		for _, def.Schema = range t.writes {
+			states = append(states, def)
+		}
+		slices.SortFunc(states, func(a, b plan.StateDefinition) int { return strings.Compare(a.Schema.Name, b.Schema.Name) })
+	}
+	return states
+}
+
+// Replaced returns the states whose rows the conversion of a store removes or writes, whatever the plan.
+func Replaced(stored []state.Schema) (names []string) {
 	for _, t := range tasksBySchemas(stored) {
 		names = append(names, t.drops...)
+		names = append(names, compute.TimersState)
+		for _, s := range t.writes {
+			names = append(names, s.Name)
+		}
 	}
 	return names
 }
