@@ -66,8 +66,8 @@ streams:
 				mustRun(s, "replay flights.yaml --into early --to 3")
 				mustRun(s, "savepoint create flights.yaml --data early --place place --name three")
 			},
+			"Where a replay begins": lines,
 		},
-		"reference/ledger.md": {"": flights, "Where a replay begins": lines},
 		"reference/migrate.md": {"": func(s *e2e.Terminal) {
 			s.Put("in.txt", "a\nbb\nccc\n")
 			const was = "pipeline: words\nsources:\n  lines:\n    file: {paths: [in.txt]}\n    decode: string\nstreams:\n  counts:\n    from: lines\n    steps:\n%s" +

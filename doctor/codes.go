@@ -3,7 +3,7 @@ package doctor
 import "github.com/tridentd/tridentd/batch"
 
 // Codes that only checks report. A fault that also stops a run has the same code as in the run.
-// docs/reference/doctor.md lists all codes that a check can report.
+// docs/troubleshooting.md lists all codes that a check can report.
 const (
 	CodeRefused     batch.Code = "refused"          // nothing listens at the address
 	CodeUnresolved  batch.Code = "unresolved"       // a host name does not resolve

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -12,23 +13,25 @@ import (
 
 // Each code that only checks give has a row in the documentation, and each row there is a code.
 func TestCodesAreDocumented(t *testing.T) {
-	found := func(file, pattern string) map[string]bool {
+	read := func(file string) string {
 		t.Helper()
 		b, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
 		}
+		return string(b)
+	}
+	found := func(text, pattern string) map[string]bool {
 		all := map[string]bool{}
-		for _, m := range regexp.MustCompile(pattern).FindAllStringSubmatch(string(b), -1) {
+		for _, m := range regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1) {
 			all[m[1]] = true
 		}
 		return all
 	}
-	codes := found("codes.go", `batch\.Code = "(\w+)"`)
-	rows := found("../docs/reference/doctor.md", "(?m)^\\| `(\\w+)` \\| [^|]*(?:error|warn|same)")
-	for _, level := range []Level{OK, Warn, Error} {
-		delete(rows, level.String())
-	}
+	codes := found(read("codes.go"), `batch\.Code = "(\w+)"`)
+	_, section, _ := strings.Cut(read("../docs/troubleshooting.md"), "\n## doctor\n")
+	firstCells := regexp.MustCompile("(?m)^\\| `[^|]+").FindAllString(section, -1)
+	rows := found(strings.Join(firstCells, ""), "`(\\w+)`")
 	if len(codes) < 10 {
 		t.Fatalf("only %d codes were found", len(codes))
 	}

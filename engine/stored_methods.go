@@ -13,7 +13,7 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// This file has what the operators need for values with marshalers and unmarshalers. See docs/reference/go-values.md.
+// This file has what the operators need for values with marshalers and unmarshalers. See README.md.
 
 // noteTraits registers a type that the pipeline encodes.
 func (g *goTypes) noteTraits(t reflect.Type, e gotype.Encoding) {

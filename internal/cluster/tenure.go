@@ -357,7 +357,7 @@ func (t *tenure) encodeFailure(failure error) []byte {
 // dataLost is the error for a ledger and a slot's journal that do not match.
 func dataLost(cause error) error {
 	topic := "the slots' topic"
-	repair := "; but first see docs/guide/outages.md, because the workers' data directories may repair the topic"
+	repair := "; but first see docs/guide/cluster.md, because the workers' data directories may repair the topic"
 	if errors.Is(cause, protocol.ErrLedgerBehind) {
 		topic = "the journal's topic"
 		repair = ""

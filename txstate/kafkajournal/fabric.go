@@ -53,7 +53,7 @@ func (p Place) fabric(o fabric.Options) (*kafkaFabric, error) {
 	f := &kafkaFabric{
 		conn: c, group: &group{session: p.lease}, ledger: ledgerLayout(o.Pipeline),
 		slots: journalLayout(name("slots"), "slots", o.Slots,
-			phrase.Of("stop all workers, delete the topic %s, and %s; but first see docs/guide/outages.md, because the "+
+			phrase.Of("stop all workers, delete the topic %s, and %s; but first see docs/guide/cluster.md, because the "+
 				"workers' data directories may repair the topic", name("slots"), remedy.RestoreSlots)),
 		exchange: &layout{
 			name: name("exchange"), role: "exchange", partitions: int32(o.Inboxes()),

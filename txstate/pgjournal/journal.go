@@ -16,7 +16,7 @@ import (
 
 // createTables is one statement, so it creates all tables or none. Its advisory lock serializes processes that start at
 // the same time. Records are already compressed, so STORAGE EXTERNAL keeps the server from compressing them again.
-// docs/reference/no-disk.md explains the columns.
+// pebblestate/README.md explains the columns.
 const createTables = `DO $$ BEGIN
 PERFORM pg_advisory_xact_lock(hashtext('tridentd_journals'));
 CREATE TABLE IF NOT EXISTS tridentd_journals (

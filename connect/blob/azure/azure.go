@@ -2,7 +2,7 @@
 // azblob://container/prefix with package bucket.
 //
 // The account and the credentials come from the AZURE_STORAGE_* environment variables, or else from the Azure SDK's
-// default chain. docs/reference/savepoints.md lists the variables and the query parameters.
+// default chain. savepoint/README.md lists the variables and the query parameters.
 package azure
 
 import (

@@ -2,7 +2,7 @@
 // registers the URLs s3://bucket/prefix?region=eu-west-1 with package bucket.
 //
 // Credentials come from the AWS SDK's default chain: environment, shared files, SSO, web identity, and the role of the
-// container or instance. docs/reference/savepoints.md lists the query parameters.
+// container or instance. savepoint/README.md lists the query parameters.
 package s3
 
 import (

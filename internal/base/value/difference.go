@@ -36,7 +36,7 @@ func (d *difference) within(step string) *difference {
 }
 
 // comparer compares a value with what was read back. Unlike reflect.DeepEqual, it allows the losses that
-// docs/reference/go-values.md lists, and uses a type's method Equal or Cmp. Its arguments must be addressable.
+// engine/README.md lists, and uses a type's method Equal or Cmp. Its arguments must be addressable.
 type comparer struct {
 	skipsStrings bool
 	// skipsMasks ignores a string that is replaced, but not one that is dropped.

@@ -80,7 +80,7 @@ func (r *restore) kept(head txstate.JournalHead, cause error) error {
 	if r.aheadOf(head) {
 		cause = fmt.Errorf("slot %d: %s was truncated, and has lost committed batches", r.Slot, r.Journal.Name())
 		remedy = phrase.Of("to repair the journal from the newest copy, create the empty file %s as "+
-			"docs/guide/outages.md describes; to discard the copies instead, %s", r.seedPath(), remedyJournal)
+			"docs/guide/cluster.md describes; to discard the copies instead, %s", r.seedPath(), remedyJournal)
 	}
 	return phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "restore",
 		fmt.Errorf("%w; the local database %s, at txid %d, may be the only copy and is kept",

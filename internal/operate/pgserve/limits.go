@@ -7,7 +7,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/pgerror"
 )
 
-// limits bound what clients can take. docs/reference/postgres-protocol.md lists the defaults.
+// limits bound what clients can take. README.md lists the defaults.
 type limits struct {
 	sessions   int
 	arriving   int // connections that have not logged in

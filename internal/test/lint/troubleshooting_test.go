@@ -1,6 +1,7 @@
 package lint
 
 import (
+	"bytes"
 	"path"
 	"regexp"
 	"strings"
@@ -37,7 +38,8 @@ func TestTroubleshootingListsEveryCode(t *testing.T) {
 		if name != page {
 			return
 		}
-		for _, cell := range codeCell.FindAllSubmatch(content, -1) {
+		runCodes, _, _ := bytes.Cut(content, []byte("\n## doctor\n")) // package doctor checks the codes in that section
+		for _, cell := range codeCell.FindAllSubmatch(runCodes, -1) {
 			for _, code := range codeSpan.FindAllString(string(cell[1]), -1) {
 				listed[strings.Trim(code, "`")] = true
 			}
