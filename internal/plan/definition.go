@@ -131,6 +131,12 @@ type RecordVersions struct {
 // SinkFlow returns the name of a sink's Flow.
 func SinkFlow(sink string) string { return "sink " + sink }
 
+// HasSink reports whether the pipeline has a sink with a name.
+func (d *Definition) HasSink(name string) bool {
+	flow := SinkFlow(name)
+	return slices.ContainsFunc(d.Flows, func(f Flow) bool { return f.Name == flow })
+}
+
 // State returns the element of States with a name, or nil.
 func (d *Definition) State(name string) *StateDefinition {
 	at := sort.Search(len(d.States), func(i int) bool { return d.States[i].Schema.Name >= name })

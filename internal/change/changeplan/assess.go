@@ -29,6 +29,8 @@ type Change struct {
 	Resolution *plandiff.Resolution
 	Fills      *fillplan.Plan
 	Facts      Facts
+	// Downstream lists the named states and the sinks that depend on a state of the new pipeline.
+	Downstream func(state string) (states, sinks []string)
 }
 
 // Facts answers questions about a store and its sources. Assess asks only those on which the plan depends, because some
@@ -42,8 +44,8 @@ type Facts interface {
 	HasInput(source string) bool
 	// IsDerived reports whether a stored state only repeats what another state or a destination holds.
 	IsDerived(state string) bool
-	// IsLookup reports whether a state of the new pipeline only holds the rows that wait for an as-of lookup.
-	IsLookup(state string) bool
+	// HarmOfGap is plan.Exchange.HarmOfGap for a state of the new pipeline.
+	HarmOfGap(state string) string
 	// KeepsWindows reports whether a state that is filled from partial input keeps its stored rows of the incomplete
 	// windows.
 	KeepsWindows(state string) bool
@@ -51,8 +53,6 @@ type Facts interface {
 	MayLackWindows(state string) bool
 	// Followers names the states of the new pipeline that are computed from the current rows of one.
 	Followers(state string) []string
-	// SinksAfter names the sinks that depend on a state of the new pipeline, and that the previous one has had too.
-	SinksAfter(state string) []string
 	// HasOtherTimers reports whether the fill of an updater is known to set other timers than the store has.
 	HasOtherTimers(state string) bool
 }
@@ -71,13 +71,12 @@ func Assess(c Change) *Plan {
 	if c.MayLose {
 		a.assessFills()
 		a.assessWaiting()
-		a.assessReturning()
-		a.assessFollowers()
+		a.assessGaps()
+		a.assessReplacedRows()
 		a.assessDiscarded()
 		a.assessColumns()
 		a.assessRetention()
 		a.assessReopening()
-		a.assessKeyedSinks()
 	}
 	return a.plan
 }
@@ -96,8 +95,20 @@ func (a *assessor) lose(l Loss) {
 	}
 }
 
-func (a *assessor) hasLoss(s Subject) bool {
-	return slices.ContainsFunc(a.plan.Losses, func(l Loss) bool { return l.Subject == s })
+// hasLoss reports whether a subject has a loss of one of some kinds or, if none is given, of any kind.
+func (a *assessor) hasLoss(s Subject, kinds ...LossKind) bool {
+	return slices.ContainsFunc(a.plan.Losses, func(l Loss) bool { return l.Subject == s && (kinds == nil || slices.Contains(kinds, l.What)) })
+}
+
+// sinksAfter returns the sinks that depend on a state of the new pipeline, and that the previous one has had too.
+func (a *assessor) sinksAfter(state string) (all []Subject) {
+	_, sinks := a.Downstream(state)
+	for _, name := range sinks {
+		if a.Was.HasSink(name) {
+			all = append(all, Subject{plandiff.Sink, name})
+		}
+	}
+	return all
 }
 
 // names reports whether a list of the user's names has a subject, or the view of which it is a part.

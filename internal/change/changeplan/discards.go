@@ -67,7 +67,7 @@ func (a *assessor) discard(was *plan.StateDefinition, refilled []string) {
 	streams := slices.DeleteFunc(a.streamsOf(was), func(source string) bool {
 		return slices.Contains(refilled, a.newSource(source))
 	})
-	if len(streams) == 0 || a.Facts.IsDerived(old) {
+	if len(streams) == 0 || a.Facts.IsDerived(old) || a.isSucceeded(old) {
 		return
 	}
 	isDeleted := a.plan.assessed[a.Resolution.NewName(old)]
@@ -82,6 +82,19 @@ func (a *assessor) discard(was *plan.StateDefinition, refilled []string) {
 			a.loseValues(s, "would lose what it has counted from "+phrase.And(streams)+", whose earlier input is gone")
 		}
 	}
+}
+
+// isSucceeded reports whether a stored operator in SQL only held results back, and a complete one takes its place.
+func (a *assessor) isSucceeded(old string) bool {
+	at := slices.IndexFunc(a.Was.Holders, func(h plan.Holder) bool { return h.State == old && h.Timing != "" })
+	if at < 0 || !a.Was.Roles.IsOperator(old) || a.Was.State(old).Schema.Window != nil {
+		return false
+	}
+	was := a.Was.Holders[at]
+	return slices.ContainsFunc(a.Is.Holders, func(h plan.Holder) bool {
+		hasSameReaders := slices.Equal(h.States, was.States) && slices.Equal(h.Sinks, was.Sinks)
+		return hasSameReaders && a.Resolution.Fills(h.State) && !a.lacksInput(h.State) && a.canReplace(h, was)
+	})
 }
 
 // assessProducers assesses a state that is filled from the stored rows of a state that it has not read before. In YAML and

@@ -46,11 +46,8 @@ func (a *assessor) assessFills() {
 func (a *assessor) subjectsOfFill(states []string) []Subject {
 	all := a.subjectsOf(a.Is, states)
 	for _, name := range states {
-		if !a.Is.Roles.Is(name, plan.RoleStep) {
-			continue
-		}
-		for _, sink := range a.Facts.SinksAfter(name) {
-			all = append(all, Subject{plandiff.Sink, sink})
+		if a.Is.Roles.Is(name, plan.RoleStep) {
+			all = append(all, a.sinksAfter(name)...)
 		}
 	}
 	return all
@@ -63,7 +60,7 @@ func (a *assessor) startingEmpty() (states []string) {
 	}
 	dependentsOf := a.Is.Dependents()
 	for _, emptied := range a.Fills.Emptied {
-		if a.Facts.IsLookup(a.Is.Roles.Owner(emptied)) { // its later results do not depend on its earlier rows
+		if a.Facts.HarmOfGap(a.Is.Roles.Owner(emptied)) == "" {
 			continue
 		}
 		dependents := dependentsOf(emptied)

@@ -18,11 +18,10 @@ func (n waitingRows) Waiting(plan.Holder) (int64, bool) { return int64(n), n > 0
 func (waitingRows) HasRead(string) bool                 { return true }
 func (waitingRows) HasInput(string) bool                { return false }
 func (waitingRows) IsDerived(string) bool               { return false }
-func (waitingRows) IsLookup(string) bool                { return false }
+func (waitingRows) HarmOfGap(string) string             { return plan.UndeclaredHarm }
 func (waitingRows) KeepsWindows(string) bool            { return false }
 func (waitingRows) MayLackWindows(string) bool          { return false }
 func (waitingRows) Followers(string) []string           { return nil }
-func (waitingRows) SinksAfter(string) []string          { return nil }
 func (waitingRows) HasOtherTimers(string) bool          { return false }
 
 // removingJoin returns a change that removes the join before a sink, and keeps a total.

@@ -68,7 +68,7 @@ func (a *assessor) loseReopened(was *plan.StateDefinition, source string) {
 		}
 		text := fmt.Sprintf("may get closed windows twice, because earlier rows of %s would open them again", source)
 		for _, sink := range h.Sinks {
-			if slices.Contains(sinksOf(a.Was), sink) && a.appends(sink) {
+			if a.Was.HasSink(sink) && a.appends(sink) {
 				a.loseResults(Loss{Subject: Subject{plandiff.Sink, sink}, What: Repeated, Text: text}, h.State)
 			}
 		}

@@ -21,10 +21,9 @@ func (a *assessor) assessWaiting() {
 		return
 	}
 	r := a.Resolution
-	existing := sinksOf(a.Was)
 	for _, name := range sinksOf(a.Is) {
 		isCorrected := r.Resent(name) && !r.FollowsRejoined(a.Is.SinkOperators[name])
-		if slices.Contains(existing, name) && !isCorrected {
+		if a.Was.HasSink(name) && !isCorrected {
 			feeds := func(h plan.Holder) bool { return slices.Contains(h.Sinks, name) }
 			a.compareHolders(Subject{plandiff.Sink, name}, feeds, feeds)
 		}
@@ -64,24 +63,12 @@ func (a *assessor) compareHolders(recipient Subject, fed, feeds func(plan.Holder
 		}
 	}
 	for _, h := range others {
-		if !a.hasEarlierInput(h.State) {
-			continue
-		}
-		switch {
-		case !take(func(old plan.Holder) bool { return a.canReplace(h, old) }):
+		if a.hasEarlierInput(h.State) && !take(func(old plan.Holder) bool { return a.canReplace(h, old) }) {
 			a.loseRepeated(recipient, h)
-		case a.lacksInput(h.State) && !a.Facts.KeepsWindows(h.State):
-			text := fmt.Sprintf("may miss the results of %ss whose input is gone, in %s", h.Item, a.describe(a.Is, h))
-			a.loseResults(Loss{Subject: recipient, What: Missed, Text: text}, h.State)
 		}
 	}
 	for _, old := range before {
 		a.loseMissed(recipient, old)
-	}
-	for _, h := range others {
-		if h.IsJoin && (!a.hasEarlierInput(h.State) || a.lacksInput(h.State)) {
-			a.loseMatches(recipient, h)
-		}
 	}
 }
 
@@ -132,7 +119,7 @@ func (a *assessor) newSource(name string) string { return cmp.Or(a.Decisions.Sou
 // loseRepeated adds the loss for an operator that holds back rows whose results a recipient may have had.
 func (a *assessor) loseRepeated(recipient Subject, h plan.Holder) {
 	if h.Timing != "" {
-		text := fmt.Sprintf("may get results twice, because earlier input waits again in %s", a.describe(a.Is, h))
+		text := fmt.Sprintf("may get results twice, because earlier input waits again in %s", a.describe(a.Is, h.State))
 		a.loseResults(Loss{Subject: recipient, What: Repeated, Text: text}, h.State)
 	}
 }
@@ -147,7 +134,7 @@ func (a *assessor) loseMissed(recipient Subject, old plan.Holder) {
 	if count > 0 {
 		items = phrase.Count(count, old.Item, old.Item+"s")
 	}
-	text := fmt.Sprintf("may miss the results of %s in %s", items, a.describe(a.Was, old))
+	text := fmt.Sprintf("may miss the results of %s in %s", items, a.describe(a.Was, old.State))
 	loss := Loss{Subject: recipient, What: Missed, Count: count, Text: text}
 	name := a.Resolution.NewName(old.State)
 	if !a.InSQL && a.Is.State(name) == nil {
@@ -170,19 +157,19 @@ func (a *assessor) loseResults(l Loss, holder string) {
 	a.lose(l)
 }
 
-// describe names an operator as users know it. They have not named an operator in SQL, and may not have named a join.
-func (a *assessor) describe(d *plan.Definition, h plan.Holder) string {
+// describe names a state as users know it. They have not named an operator in SQL, and may not have named a join.
+func (a *assessor) describe(d *plan.Definition, name string) string {
 	var inputs string
-	if s := d.State(h.State); s != nil {
+	if s := d.State(name); s != nil {
 		inputs = phrase.And(d.SourcesOf(s.Paths))
 	}
 	switch {
-	case a.InSQL && d == a.Was:
-		return "its previous query of " + inputs
-	case a.InSQL:
-		return "its query of " + inputs
-	case d.Roles.Is(h.State, plan.RoleJoin):
+	case d.Roles.Is(name, plan.RoleJoin):
 		return "the join of " + inputs
+	case !d.Roles.IsOperator(name):
+		return a.subjectOf(name).String()
+	case d == a.Was:
+		return "its previous query of " + inputs
 	}
-	return plandiff.State + " " + h.State
+	return "its query of " + inputs
 }

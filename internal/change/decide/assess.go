@@ -32,7 +32,7 @@ func (d *Decision) assess(f *Facts) error {
 		Was: &was, Is: &is, InSQL: c.Plan.InSQL, MayLose: hasLosses,
 		Decisions: d.decisions, AcceptLoss: o.AcceptLoss, IsAutomatic: o.Automatic && !o.suffices,
 		FollowsDatabase: o.Heals != "" || c.FollowsDatabase(),
-		Resolution:      d.Resolution, Fills: d.Fill, Facts: a,
+		Resolution:      d.Resolution, Fills: d.Fill, Facts: a, Downstream: definition.Downstream(c.Plan, &is),
 	})
 	if a.err != nil {
 		return a.err
@@ -99,12 +99,14 @@ type answers struct {
 // IsDerived implements changeplan.Facts.
 func (a *answers) IsDerived(name string) bool { return a.d.Change.IsDerived(name) }
 
-// IsLookup implements changeplan.Facts.
-func (a *answers) IsLookup(name string) bool {
-	return slices.ContainsFunc(a.d.Change.Plan.Exchanges, func(e *plan.Exchange) bool {
-		own := e.OwnState()
-		return own != nil && own.Schema.Name == name && own.AsOf != nil && !e.HoldsHistory()
-	})
+// HarmOfGap implements changeplan.Facts.
+func (a *answers) HarmOfGap(name string) string {
+	for _, e := range a.d.Change.Plan.Exchanges {
+		if own := e.OwnState(); own != nil && own.Schema.Name == name {
+			return e.HarmOfGap()
+		}
+	}
+	return plan.UndeclaredHarm
 }
 
 // KeepsWindows implements changeplan.Facts.
@@ -126,9 +128,6 @@ func (a *answers) Followers(name string) []string {
 	}
 	return fillplan.StaleReaders(a.operators, name, func(string) bool { return true })
 }
-
-// SinksAfter implements changeplan.Facts.
-func (a *answers) SinksAfter(name string) []string { return a.d.Change.RemainingSinksAfter(name) }
 
 // HasOtherTimers implements changeplan.Facts.
 func (a *answers) HasOtherTimers(name string) bool {

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/relname"
-	"github.com/tridentd/tridentd/internal/op/dedup"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -53,10 +52,11 @@ func markSinksOfOperators(d *plan.Definition, p *plan.Plan) {
 	isDecided := d.Lineage(d.Complete)
 	var operators []string
 	for _, e := range p.Exchanges {
-		if e.Process() == nil {
+		if e.Process() == nil || e.HarmOfGap() == "" {
 			continue
 		}
-		if name := d.Roles.Owner(e.OwnState().Schema.Name); !isDecided[name] && combinesRows(d, e) {
+		name := e.OwnState().Schema.Name
+		if d.State(name) != nil && !isDecided[name] && !d.Roles.IsCompanion(name) && !d.Roles.Is(name, plan.RoleSink) {
 			operators = append(operators, name)
 		}
 	}
@@ -72,17 +72,4 @@ func markSinksOfOperators(d *plan.Definition, p *plan.Plan) {
 			}
 		}
 	}
-}
-
-// combinesRows reports whether an operator computes the results of new rows from earlier ones, as a join does. If it
-// begins empty, a sink does not merely lack the earlier results, but gets wrong ones.
-func combinesRows(d *plan.Definition, e *plan.Exchange) bool {
-	own := e.OwnState()
-	switch op := e.NewOperator().(type) {
-	case *dedup.Operator:
-		return !op.Last
-	case plan.Enumerating, plan.Waiting:
-		return own.AsOf == nil // a lookup finds all versions in its table
-	}
-	return d.Roles.Is(own.Schema.Name, plan.RoleJoin)
 }

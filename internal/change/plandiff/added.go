@@ -12,7 +12,7 @@ import (
 // mustBeginComplete reports whether that rule applies to a new state. A store without a definition has not shown which
 // states it lacks, and the destination of an existing sink already has its rows.
 func mustBeginComplete(was, is *plan.Definition, name string) bool {
-	if id := is.Roles[name]; id.Role == plan.RoleSink && hasSink(was, id.Owner) {
+	if id := is.Roles[name]; id.Role == plan.RoleSink && was.HasSink(id.Owner) {
 		return false
 	}
 	return !was.IsInferred && (slices.Contains(is.Complete, name) || misleadsSinks(was, is, name))
@@ -22,16 +22,13 @@ func mustBeginComplete(was, is *plan.Definition, name string) bool {
 // that. An existing sink after a join has a loss, which needs a decision of its own.
 func misleadsSinks(was, is *plan.Definition, operator string) bool {
 	sinks := is.SinksOfOperators[operator]
-	exists := func(sink string) bool { return hasSink(was, sink) }
-	hasLoss := is.Roles.Is(operator, plan.RoleJoin) && slices.ContainsFunc(sinks, exists)
+	hasLoss := is.Roles.Is(operator, plan.RoleJoin) && slices.ContainsFunc(sinks, was.HasSink)
 	return len(sinks) > 0 && !hasLoss
 }
 
-func hasSink(d *plan.Definition, name string) bool { return flow(d.Flows, plan.SinkFlow(name)) != nil }
-
 // isNewKeyedSink reports whether a sink is among plan.Definition.KeyedSinks, and is added or has another table.
 func (r *resolver) isNewKeyedSink(name string) bool {
-	return slices.Contains(r.is.KeyedSinks, name) && (!hasSink(&r.was, name) || r.hasOtherTable(name))
+	return slices.Contains(r.is.KeyedSinks, name) && (!r.was.HasSink(name) || r.hasOtherTable(name))
 }
 
 // hasOtherTable reports whether a keyed sink moves within its database. Any other destination would lack its progress,

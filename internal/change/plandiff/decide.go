@@ -231,6 +231,7 @@ func (r *resolver) renames() error {
 				s := r.stored[i]
 				s.Name = name
 				w.States = append(w.States, plan.StateDefinition{Schema: s, Settings: r.was.RemovedSettings[old]})
+				r.out.Returned = append(r.out.Returned, name)
 			}
 			r.step(Step{Action: ActionRename, Kind: State, Subject: old, Old: old, Name: name, Means: "its rows are kept under the new name"})
 		}
@@ -255,7 +256,8 @@ func (r *resolver) left() {
 		if d.Kind != State || d.Aspect != "added" || at < 0 || r.leaves(d.Name) {
 			continue
 		}
-		d.Aspect = "back again"
+		r.out.Returned = append(r.out.Returned, d.Name)
+		d.Aspect = BackAgain
 		d.Need = Accept
 		d.Like = ""
 		d.Was = schemaText(&r.stored[at])

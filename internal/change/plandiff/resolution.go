@@ -73,6 +73,8 @@ type Resolution struct {
 	// Rejoined lists the aggregates in SQL that keep their rows although the joins before them change. Begun has the states
 	// of their new joins, which begin empty, and Ended those of the joins that they no longer have.
 	Rejoined, Begun, Ended []string
+	// Returned names the states that return to the pipeline with stored rows, and may have missed input since they left.
+	Returned []string
 	// Timers lists the kept states whose timers are set again.
 	Timers []MovedTimers
 	// SharedAccumulators names the kept operators for which plan.Continuation.SharesAccumulators is set.

@@ -31,6 +31,9 @@ func (s *succession) restore(v *plan.RetiredView, next *plan.Successor, old, nam
 	if isKept {
 		s.restored = append(s.restored, names...)
 	}
+	if isKept && hasMissed {
+		s.out.Returned = append(s.out.Returned, names...)
+	}
 	return isKept
 }
 

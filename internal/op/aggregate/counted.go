@@ -20,6 +20,7 @@ import (
 // A change recomputes the windows that contain its row. If it adds or removes a row, the later rows move, and their
 // windows are recomputed too. One group slides through consecutive windows, so each row is added once.
 type countWindows struct {
+	plan.HoldsNothing
 	opstate.NoTimers
 	keyedwindow.Output
 	size, every int64

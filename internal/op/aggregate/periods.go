@@ -33,6 +33,7 @@ func (o *aggregate) ExpiringByRows() plan.Operator {
 // All other rows are stored in the log. If base does not belong to the last period, later aggregates that period's
 // rows. Each row's position is its arrival number, so the order in which the accumulators get the rows does not matter.
 type periodAggregate struct {
+	plan.HoldsNothing
 	described   *aggregate
 	periods     ttl.Periods
 	base, later *aggregate

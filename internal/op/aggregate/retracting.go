@@ -122,6 +122,7 @@ func (a Retracting) operator() *aggregate {
 
 // aggregate is the operator of a Retracting.
 type aggregate struct {
+	plan.HoldsNothing
 	Retracting
 	stamped      bool
 	accumulators []accum.Retracting

@@ -25,6 +25,7 @@ import (
 // that count the same value under different conditions share its entry. An emitted row is the FunctionSet of those
 // functions to which a value is new.
 type Seen struct {
+	plan.HoldsNothing
 	Functions int           // how many count_distinct the aggregate has
 	Window    *state.Window // nil without windows
 

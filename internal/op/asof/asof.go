@@ -33,6 +33,7 @@ import (
 // History is the operator of a table that keeps earlier versions. A delta is an event time as a varint, followed
 // by a delta of plan.Table. A tombstone has its record's timestamp instead, and no table delta. The table's rows are the operator's output.
 type History struct {
+	plan.HoldsNothing
 	opstate.NoTimers
 	Keep int64     `edit:"usable"` // for how long of event time a replaced version is kept
 	Emit plan.Emit `edit:"-"`
@@ -283,6 +284,14 @@ func (*Wait) Wake(val []byte) int64 { return enc.NewReader(val).Varint() }
 
 // SetsTimers implements plan.Pageable.
 func (*Wait) SetsTimers() bool { return true }
+
+// Holds implements plan.Holding.
+func (o *Wait) Holds(own *plan.State) (plan.Holder, bool) {
+	return own.ClockHolder(o.WaitsWith()), true
+}
+
+// HarmOfGap implements plan.Remembering. Each row finds all versions in the table, whatever rows came before it.
+func (*Wait) HarmOfGap() string { return "" }
 
 // WaitsWith implements plan.Waiting.
 func (*Wait) WaitsWith() string { return "row" }

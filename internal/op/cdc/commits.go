@@ -130,7 +130,10 @@ func (t *commitTask) Process(c *batch.Chunk) error {
 
 // lastCommit is the operator of plan.TransactionsState. As an operator's own state, that is not digested, so a pipeline
 // can begin or cease to follow transactions without a migration.
-type lastCommit struct{ opstate.NoTimers }
+type lastCommit struct {
+	plan.HoldsNothing
+	opstate.NoTimers
+}
 
 // Key implements plan.Operator.
 func (lastCommit) Key(_ *plan.KeyContext, _, _ []byte, deltas [][]byte) (_ []byte, keep bool, _ error) {

@@ -11,6 +11,7 @@ import (
 // counter is the operator that applies the events of a table without a key to the tallies of their rows, which are its
 // output.
 type counter struct {
+	plan.HoldsNothing
 	opstate.NoTimers
 	name      string
 	context   *plan.KeyContext

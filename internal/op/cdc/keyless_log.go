@@ -15,6 +15,7 @@ import (
 // keylessLog is the operator of the log of a table without a key. It carries out the verdicts of the lanes: it tells the
 // counter which events to ignore, and broadcasts truncates.
 type keylessLog struct {
+	plan.HoldsNothing
 	opstate.NoTimers
 	name  string
 	c     *plan.KeyContext

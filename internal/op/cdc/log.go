@@ -15,6 +15,7 @@ import (
 // logReader is the operator of the log. It sees the positions of a batch's events in order, and tells the later
 // exchanges what they cannot know from the events of one key.
 type logReader struct {
+	plan.HoldsNothing
 	*layout
 	c *plan.KeyContext
 	logValue

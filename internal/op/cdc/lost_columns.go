@@ -234,6 +234,7 @@ func (c serverColumn) compare(d serverColumn) int {
 
 // columnWatch is the operator of columnsState.
 type columnWatch struct {
+	plan.HoldsNothing
 	opstate.NoTimers
 	sources map[string]ChangeSource
 }

@@ -14,6 +14,7 @@ import (
 
 // mover is the operator that applies the events of the keys that take part in key changes.
 type mover struct {
+	plan.HoldsNothing
 	opstate.NoTimers // the log has the timer, because keys must be fetched before a waiter can expire
 	rules
 

@@ -13,6 +13,7 @@ import (
 
 // table is the operator that applies events to their keys. The rows are its output.
 type table struct {
+	plan.HoldsNothing
 	shard
 	rules
 

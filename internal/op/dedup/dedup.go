@@ -36,6 +36,7 @@ import (
 //
 // A delta is the result of AppendHeader, followed by the row.
 type Operator struct {
+	plan.HoldsNothing
 	Last bool
 	// TTL is how long a key is remembered, in nanoseconds: after its first row or, with Last, after its latest. 0 means
 	// indefinitely.
@@ -134,6 +135,14 @@ func (o *Operator) ExpiringByRows() plan.Operator {
 		return nil
 	}
 	return &firstInTime{Operator: o, passed: passedRows{ttl: o.TTL}}
+}
+
+// HarmOfGap implements plan.Remembering. With Last, each row replaces the one before it anyway.
+func (o *Operator) HarmOfGap() string {
+	if o.Last {
+		return ""
+	}
+	return "may get duplicates of earlier rows"
 }
 
 // Wake implements plan.Operator.

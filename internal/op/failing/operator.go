@@ -22,6 +22,7 @@ func NewExchange(schema state.Schema) *plan.Exchange {
 }
 
 type operator struct {
+	plan.HoldsNothing
 	opstate.NoTimers
 
 	total int64 // the failing rows

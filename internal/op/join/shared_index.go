@@ -15,6 +15,7 @@ import (
 //
 // A row is the result of AppendSharedHead, followed by at least one field.
 type SharedIndex struct {
+	plan.HoldsNothing
 	// Retired has the bits that stored masks may have, although their retractions no longer do.
 	Retired uint64
 	// NullsDistinct leaves out the keys that have a null.

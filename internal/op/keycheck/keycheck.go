@@ -71,6 +71,7 @@ func (r *Reporter) Report(f Finding, offset int64) error {
 }
 
 type operator struct {
+	plan.HoldsNothing
 	opstate.NoTimers
 	table string
 }

@@ -2,6 +2,7 @@ package keyedwindow
 
 import (
 	"encoding/binary"
+	"fmt"
 	"math"
 	"slices"
 	"time"
@@ -259,4 +260,10 @@ func (*Count) KeyOfOutput(key []byte) []byte { return afterBounds(key) }
 // DescribeRetention implements plan.RetentionDescriber.
 func (o *Count) DescribeRetention() (waiting, output string) {
 	return "until a window is full; each key's count of values indefinitely", plan.KeptFor(time.Duration(o.Retention), "of batch time after the window is full")
+}
+
+// Holds implements plan.Holding.
+func (o *Count) Holds(*plan.State) (plan.Holder, bool) {
+	timing := fmt.Sprintf("count %d, every %d", o.N, o.Every)
+	return plan.Holder{Item: "open count window", Timing: timing, IsSensitive: true, IsUntimed: true}, o.Emit.OnlyClosed()
 }

@@ -61,6 +61,7 @@ func Install(p *plan.Plan, pairs []*Pair) {
 }
 
 type operator struct {
+	plan.HoldsNothing
 	opstate.NoTimers
 	pairs map[string]*Pair // by key
 }

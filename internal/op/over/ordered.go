@@ -23,6 +23,7 @@ import (
 // A row is its sort values, the arguments of all functions and its fields, in the row encoding. The arguments and
 // fields break ties, and equal rows are numbered from 1.
 type Ordered struct {
+	plan.HoldsNothing
 	values   frameValues
 	sortKeys int
 	order    rowOrder

@@ -247,6 +247,11 @@ func (*Timed) Wake(val []byte) int64 { return opstate.WakeAt(enc.NewReader(val).
 // SetsTimers implements plan.Pageable.
 func (*Timed) SetsTimers() bool { return true }
 
+// Holds implements plan.Holding.
+func (o *Timed) Holds(own *plan.State) (plan.Holder, bool) {
+	return own.ClockHolder(o.WaitsWith()), true
+}
+
 // WaitsWith implements plan.Waiting.
 func (*Timed) WaitsWith() string { return "row" }
 

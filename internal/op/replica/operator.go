@@ -16,6 +16,7 @@ import (
 
 // operator applies the deltas of each key. The rows are its output.
 type operator struct {
+	plan.HoldsNothing
 	opstate.NoTimers
 	table *Table
 	rows  *plan.State

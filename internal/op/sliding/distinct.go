@@ -60,6 +60,7 @@ func readOccurrence(b []byte, functions int) (function int, _ Span, _ error) {
 // Counted is the operator of a Distinct. It remembers the windows in which each function has counted a value, and emits
 // an occurrence for those of a delta that are new.
 type Counted struct {
+	plan.HoldsNothing
 	windows  Windows
 	sets     []spanSet // by function
 	fresh    []Span

@@ -143,6 +143,7 @@ func (s stamp) overtakes(from Origin, timestamp int64) bool {
 }
 
 type operator struct {
+	plan.HoldsNothing
 	table        Table
 	val, version []byte
 }

@@ -1,6 +1,7 @@
 package topn
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
@@ -83,6 +84,13 @@ func (*closing) Wake(val []byte) int64 {
 
 // DescribeRetention implements plan.RetentionDescriber.
 func (*closing) DescribeRetention() (waiting, output string) { return "until its window closes", "" }
+
+// Holds implements plan.Holding. A key closes at a time that depends on nothing but the key.
+func (o *closing) Holds(own *plan.State) (plan.Holder, bool) {
+	h := own.ClockHolder(o.WaitsWith())
+	h.Timing += fmt.Sprintf(", after %d", o.after)
+	return h, true
+}
 
 // WaitsWith implements plan.Waiting.
 func (*closing) WaitsWith() string { return "open ranking" }

@@ -12,6 +12,7 @@ import (
 
 // spaced is the Operator with a Gap. It selects what a dedup with a TTL would pass if it got the current rows in order.
 type spaced struct {
+	plan.HoldsNothing
 	opstate.NoTimers
 	gap          int64
 	rows, passed opstate.Map

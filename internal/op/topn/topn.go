@@ -42,6 +42,7 @@ const (
 // A row is its sort values followed by its fields, in the row encoding. The result does not depend on the order of
 // arrival.
 type Operator struct {
+	plan.HoldsNothing
 	opstate.NoTimers
 	N      int
 	Offset int // the number of ranks before those that are kept

@@ -17,6 +17,7 @@ import (
 // A batch applies its retractions under the old bounds, then moves the bounds, and applies its inserts under the new
 // ones. So a row that changes in the batch is not also replaced for crossing a bound.
 type ordered struct {
+	plan.HoldsNothing
 	emitter
 	tests []*comparison
 

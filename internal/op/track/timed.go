@@ -14,6 +14,7 @@ import (
 // timed is the operator for any conditions and values that read the clock. Each key is one row, whose timer is the next
 // change of an outcome.
 type timed struct {
+	plan.HoldsNothing
 	emitter
 	tests  []*sqlfunc.Forecast
 	shared []sharedValue // for each test

@@ -21,6 +21,7 @@ func (o *Operator) ExpiringByRows() plan.Operator {
 // periods that have been joined is computed from those in the order of their arrival, on which functions such as
 // collect depend.
 type periodAggregate struct {
+	plan.HoldsNothing
 	rows    *Operator
 	periods Periods
 

@@ -43,6 +43,7 @@ func Stamp(tc *plan.TaskContext, t *plan.TTL, sources []int, times *vec.Column, 
 
 // expiringRows is the operator of BeforeOperator. Its value is the varint next expiry and the map that counts its rows.
 type expiringRows struct {
+	plan.HoldsNothing
 	ttl      int64
 	rows     opstate.Map
 	val, out []byte

@@ -26,6 +26,7 @@ import (
 // timestamp. It then applies its values, so a value for an expired key starts a new row. A value that is older than the
 // clock and starts a row counts as of the clock: no row expires in the batch that changed it, and nothing is rejected.
 type Operator struct {
+	plan.HoldsNothing
 	TTL int64 `edit:"usable"` // nanoseconds, above 0
 	// Timed says that a delta begins with the latest event time of its values (AppendTimed), and that the clock is the watermark.
 	Timed bool `edit:"usable"`

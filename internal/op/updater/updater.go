@@ -233,6 +233,13 @@ func (o *operator) warnIfLarge(c *plan.KeyContext) {
 // Wake implements plan.Operator.
 func (*operator) Wake(val []byte) int64 { return enc.NewReader(val).Varint() }
 
+// Holds implements plan.Holding. An updater without a timer handler follows no source, so nothing waits in it.
+func (o *operator) Holds(own *plan.State) (plan.Holder, bool) {
+	h := own.ClockHolder(o.WaitsWith())
+	h.IsSensitive = true
+	return h, own.Clock == plan.ClockEvent || len(own.AwaitedSources) > 0
+}
+
 // WaitsWith implements plan.Waiting.
 func (*operator) WaitsWith() string { return "timer" }
 

@@ -18,6 +18,7 @@ import (
 // Its key is the identity. An empty delta says that the identity has changed. Any other is a row that it now has
 // (AppendKeyed), or says that it is final (AppendFinal).
 type Retractor struct {
+	plan.HoldsNothing
 	expiry Expiry
 
 	before, after  []keyedRow

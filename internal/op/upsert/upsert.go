@@ -26,6 +26,7 @@ import (
 // it depends only on which rows exist, not on the batches that brought them. Rows without an identity are never
 // retracted: each replaces the previous one, and is current only while the key has no other row.
 type Operator struct {
+	plan.HoldsNothing
 	// Versions keeps the rows of append-only streams like all others, for RowAt.
 	Versions bool
 	// Forgets drops a row without an identity once it has been emitted, and emits no retraction for it. That is how the

@@ -124,7 +124,10 @@ func (f *indexFeed) send(c *plan.KeyContext, row []byte, keyLength int, weight i
 }
 
 // indexOperator stores the rows of an index. It has only the empty key.
-type indexOperator struct{ opstate.NoTimers }
+type indexOperator struct {
+	plan.HoldsNothing
+	opstate.NoTimers
+}
 
 // Key implements plan.Operator.
 func (indexOperator) Key(c *plan.KeyContext, _, _ []byte, _ [][]byte) (_ []byte, keep bool, _ error) {

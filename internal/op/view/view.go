@@ -48,6 +48,7 @@ func Install(e *plan.Exchange, rows, shown state.Schema, retention time.Duration
 }
 
 type operator struct {
+	plan.HoldsNothing
 	opstate.NoTimers
 	rows      state.Schema
 	retention time.Duration

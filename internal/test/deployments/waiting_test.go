@@ -36,3 +36,22 @@ func TestADeploymentIsAssumedToHaveWaitingRows(t *testing.T) {
 		t.Error(text)
 	}
 }
+
+func TestAnUpdaterWithoutATimerHandlerHasNoTimersToLose(t *testing.T) {
+	counting := func(version string, opts ...engine.PipelineOption) *engine.Pipeline {
+		p := engine.New("numbers", opts...)
+		_, results := engine.UpdateByKey(engine.GroupBy(numbers(p, 3), parity), "last", func(k *engine.Keyed[int64, int64, int64], n int64) error {
+			k.Set(n)
+			k.Emit(n)
+			return nil
+		})
+		engine.To(results.Version(version), "out", filesink.StdJSON[int64]("out"))
+		return p
+	}
+	s := newSite(t)
+	for _, p := range []*engine.Pipeline{counting("1"), counting("2", rebuild("m", "last"))} {
+		if text := verdict(t, p, s.file); text != "" {
+			t.Error(text)
+		}
+	}
+}

@@ -239,7 +239,7 @@ func TestRemovedViewReturns(t *testing.T) {
 			s.text = whole
 			s.refuses("--accept")
 			s.edit("> 0", "> 1")
-			s.must("migrate", "--accept")
+			s.must("migrate", "--accept", "--accept-loss", "revenue", "--accept-loss", "overall")
 			s.sell(order{"a", 3, 2}, order{"a", 1, 4})
 			s.expect("SELECT customer, sum(total) FROM revenue GROUP BY 1", "a,510", "b,20")
 			s.expect("TABLE overall", "530")

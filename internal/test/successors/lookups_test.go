@@ -37,7 +37,7 @@ func TestEditsAfterADedupAndALookup(t *testing.T) {
 		"left join":         {" JOIN", " LEFT JOIN", "--accept", "north,500 south,20 west,7"},
 		"longer ttl":        {"24h", "48h", "--accept", "north,500 south,20 west,7"},
 		"no ttl":            {"dedup.ttl = '24h', ", "", "--accept", "north,500 south,20 west,7"},
-		"other key":         {"'id'", "'amount'", "--accept", "north,500 south,22 west,7"},
+		"other key":         {"'id'", "'amount'", "--accept --accept-loss regions", "north,500 south,22 west,7"},
 		"no dedup":          {dedupByID, "", "--accept", "north,500 south,22 west,7"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -60,7 +60,7 @@ func TestAddedDedupAndLookupApplyFromNowOn(t *testing.T) {
 	s.edit("event_time", dedupByID+"event_time")
 	s.edit(" FROM orders", withRegions)
 	s.refuses("--accept")
-	s.must("migrate", "--accept")
+	s.must("migrate", "--accept", "--accept-loss", "revenue") // a duplicate of an earlier order would pass
 	s.sell(order{"unknown", 1, 1}, order{"a", 7, 1})
 	s.sellAgain(order{"a", 7, 1})
 	s.expect("TABLE revenue", "a,507,2", "b,20,1")

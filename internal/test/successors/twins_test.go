@@ -15,7 +15,7 @@ func TestRollbackBesideAReturningTwin(t *testing.T) {
 			s.must("migrate", "--accept")
 			s.sell(order{"a", 7, 1})
 			s.define(revenue, view("twin", strings.Replace(totals, "> 0", filter, 1)))
-			s.must("migrate", "--accept")
+			s.must("migrate", "--accept", "--accept-loss", "twin")
 			s.sell(order{"a", 3, 2})
 			s.expect("SELECT customer, total FROM revenue", "a,510", "b,20")
 			s.expect("SELECT customer, total FROM twin", "a,503", "b,20")

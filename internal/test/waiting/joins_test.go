@@ -30,7 +30,9 @@ func TestAnAggregateKeepsItsRowsAfterANewLookup(t *testing.T) {
 func TestAnAggregateKeepsItsRowsAfterANewJoin(t *testing.T) {
 	s := openSQL(t, sqlTotals)
 	s.read(input{"invoices": {event{500, "a", minute(1)}, event{200, "b", minute(2)}}})
-	s.check(s.migrate(s.edited("/* join */", intervalJoin, "AS n", "AS n, sum(p.id) AS paid"), "--accept"))
+	text := s.edited("/* join */", intervalJoin, "AS n", "AS n, sum(p.id) AS paid")
+	s.refuses(s.migrate(text, "--accept"), "view totals may miss matches with earlier rows")
+	s.check(s.migrate(text, "--accept", "--accept-loss", "totals"))
 	s.bill([]event{{7, "a", minute(10)}, {3, "b", minute(10)}}, []event{{9, "a", minute(15)}}, 100)
 	s.expect("totals", s.query("SELECT * FROM totals"), "a,507,2,9", "b,200,1,")
 }
@@ -105,7 +107,7 @@ func TestAJoinThatReturnsHasMissedItsMatches(t *testing.T) {
 	whole := s.text
 	s.check(s.migrate(s.edited(unpaid, "")))
 	s.bill(nil, []event{{1, "a", minute(10)}}, 15)
-	s.refuses(s.migrate(whole, "--accept"), "view unpaid may get wrong results")
+	s.refuses(s.migrate(whole, "--accept"), "view unpaid lacks any input that was read while it was removed")
 	s.check(s.migrate(whole, "--accept", "--accept-loss", "unpaid"))
 }
 

@@ -73,10 +73,10 @@ func TestAFillFromAStateThatReturnsIsALoss(t *testing.T) {
 	s.read(input{"invoices": {event{500, "a", minute(1)}}})
 
 	s.text = yamlWith(perKey, yamlTotal("totals", "per_key"))
-	r, err := s.planOf("--accept", "--rebuild", "totals")
+	r, err := s.planOf("--accept", "--rebuild", "totals", "--accept-loss", "totals", "--accept-loss", "per_key")
 	s.check(err)
 	s.expect("the total", s.query("SELECT s FROM totals"), "28")
-	if len(r.Losses) != 1 || r.Losses[0].Name != "totals" {
+	if len(r.Losses) != 2 || r.Losses[0].Name != "totals" || r.Losses[1].Name != "per_key" {
 		t.Errorf("the losses are %v", r.Losses)
 	}
 }

@@ -136,7 +136,7 @@ func TestAnUnnamedJoinThatReturnsNeedsADecision(t *testing.T) {
 	s.check(s.deploy(s.reminders(0, ofA)))
 	s.bill(nil, nil, 20)
 	s.refuses(s.deploy(s.reminders(0, ofA, ofB)), "back again")
-	s.refuses(s.deploy(s.reminders(0, ofA, ofB), accepted), "sink second may get wrong results")
+	s.refuses(s.deploy(s.reminders(0, ofA, ofB), accepted), "sink second may miss matches with earlier rows")
 	s.check(s.deploy(s.reminders(0, ofA, ofB), engine.Migration{Accept: true, AcceptLoss: []string{"second"}}))
 	s.expectReminders()
 }

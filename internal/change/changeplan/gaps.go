@@ -1,0 +1,91 @@
+package changeplan
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/tridentd/tridentd/internal/change/plandiff"
+	"github.com/tridentd/tridentd/internal/plan"
+)
+
+// A state has a gap if it lacks some of the input that the store has read. Each state and sink after it then has a loss,
+// whatever its operator is. Only the operator itself can declare that a gap does no harm.
+
+// assessGaps adds those losses.
+func (a *assessor) assessGaps() {
+	for _, s := range a.Is.States {
+		name := s.Schema.Name
+		if a.Is.Roles.IsCompanion(name) || a.Is.Roles.Is(name, plan.RoleSink) {
+			continue
+		}
+		if gap := a.gapOf(name); gap != "" && a.Facts.HarmOfGap(name) != "" {
+			a.loseToGap(name, gap)
+		}
+	}
+}
+
+// loseToGap adds the losses that the gap of one state causes, unless the plan has them already.
+func (a *assessor) loseToGap(name, gap string) {
+	covering := []LossKind{Missed, History}
+	if slices.ContainsFunc(a.Is.Holders, func(h plan.Holder) bool { return h.State == name }) {
+		covering = covering[:1] // besides the past, results that are still to come are affected
+	}
+	for _, recipient := range a.recipientsOf(name) {
+		text := fmt.Sprintf("%s, because %s %s", a.Facts.HarmOfGap(name), a.describe(a.Is, name), gap)
+		if a.returns(name) && (recipient.Name == name || a.Was.RetiredView(recipient.Name) != nil) {
+			text = "lacks any input that was read while it was removed"
+		}
+		isStated := a.hasLoss(recipient, covering...) || a.Resolution.Fills(recipient.Name) && a.hasLoss(recipient, History)
+		if !isStated {
+			a.loseResults(Loss{Subject: recipient, What: Missed, Text: text}, name)
+		}
+	}
+}
+
+// gapOf says why a state lacks earlier input after the change, in words that follow its name. It returns "" if it has all.
+func (a *assessor) gapOf(name string) string {
+	switch {
+	case a.returns(name):
+		return "has missed the input since it was removed"
+	case a.lacksInput(name) && !a.Facts.KeepsWindows(name):
+		return "lacks earlier input"
+	case a.beginsEmpty(name) && a.isUnderWay(name):
+		return "begins without the earlier input"
+	}
+	return ""
+}
+
+// returns reports whether a state continues with the rows that it had when it was removed.
+func (a *assessor) returns(name string) bool {
+	return slices.Contains(a.Resolution.Returned, name) && !a.Resolution.Fills(name)
+}
+
+// beginsEmpty reports whether a state neither has stored rows nor is filled.
+func (a *assessor) beginsEmpty(name string) bool {
+	r := a.Resolution
+	return !r.Keeps(name) && !r.Fills(name) && !slices.Contains(r.Reindex, name) && !a.returns(name)
+}
+
+// isUnderWay reports whether the store has read from a source of a state.
+func (a *assessor) isUnderWay(name string) bool {
+	isRead := func(source string) bool { return a.Facts.HasRead(a.Resolution.OldSource(source)) }
+	return slices.ContainsFunc(a.Is.SourcesOf(a.Is.State(name).Paths), isRead)
+}
+
+// recipientsOf returns what relies on a state to have all earlier input. That includes the state itself if the user has
+// named it, but nothing that begins with the change.
+func (a *assessor) recipientsOf(name string) (all []Subject) {
+	states, sinks := a.Downstream(name)
+	if a.Is.Roles.Is(name, plan.RoleNamed) {
+		states = append(states, name)
+	}
+	for _, state := range slices.DeleteFunc(states, a.beginsEmpty) {
+		all = append(all, a.subjectOf(state))
+	}
+	for _, sink := range sinks {
+		if a.Was.HasSink(sink) || a.returns(name) {
+			all = append(all, Subject{plandiff.Sink, sink})
+		}
+	}
+	return all
+}
