@@ -15,8 +15,8 @@ import (
 // Deterministic sets GOMAXPROCS, so do not use it in parallel tests.
 //
 // To vary the clock, the local time zone and the content of global variables, it starts the test binary again, and runs
-// the calling test in it up to this call. If the test cannot run twice at the same time, set the environment variable
-// TRIDENTD_TEST_IN_PROCESS=1, which leaves out these variations.
+// the calling test in it up to this call. It fails if that process does not get there. If the test cannot run twice at
+// the same time, set the environment variable TRIDENTD_TEST_IN_PROCESS=1, which leaves out these variations.
 //
 // A failure names the first function whose output differs for the same input, with its file and line, the record, the
 // field that differs, and the likely cause.

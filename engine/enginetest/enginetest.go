@@ -141,7 +141,9 @@ func Try(t testing.TB, p *engine.Pipeline, in ...Input) (*Result, error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	retest.BeforeRun(w.script.Input(), w.script.Plan(w.plan))
+	if err := retest.BeforeRun(w.script.Input(), w.script.Plan(w.plan)); err != nil {
+		t.Fatal(err)
+	}
 	db, err := scripted.OpenMemory(t.Context(), w.plan)
 	if err != nil {
 		t.Fatal(err)

@@ -42,7 +42,8 @@ type Input interface {
 // because they are in the future.
 //
 // With [Live] and [Recorded], it makes the checks of enginetest.Deterministic. Like that, it runs the calling test
-// again in a child process, up to this call, unless the environment has TRIDENTD_TEST_IN_PROCESS=1.
+// again in a child process, up to this call, and fails if that does not get there. TRIDENTD_TEST_IN_PROCESS=1 in the
+// environment turns the child process off.
 func Verify(t testing.TB, build func() *engine.Pipeline, in Input) {
 	t.Helper()
 	check := retest.Begin(t, func() (*plan.Plan, error) { return build().Plan() })

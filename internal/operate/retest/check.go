@@ -3,10 +3,11 @@
 //
 // A function cannot be sent to another process. So the parent starts the test binary again, for the calling test alone.
 // When the child reaches the same check, it takes the pipeline from its own test and the input from the parent, writes
-// a report, and ends the test. If it does not get there, the parent logs that and continues.
+// a report, and ends the test. If it does not get there, the check fails.
 package retest
 
 import (
+	"fmt"
 	"os"
 	"sync"
 	"testing"
@@ -79,21 +80,35 @@ func countCheck(t testing.TB) int {
 	return checks[name]
 }
 
-// Verify is scripted.Input.Verify with the variations of a child process.
+// Verify is scripted.Input.Verify with the variations of a child process. If a child cannot make them, it describes that
+// as a difference.
 func (c *Check) Verify(in *scripted.Input, o scripted.Options) (difference string, err error) {
 	c.t.Helper()
-	var unchecked error
+	p := &parent{Check: c}
+	var failure error // of a child
 	began := time.Now()
 	if c.test != "" && !o.InProcess && os.Getenv(InProcessVar) != "1" {
 		o.Elsewhere = func(fingerprint uint64) (difference string) {
-			p := &parent{Check: c, timeout: time.Minute + 20*time.Since(began)}
-			difference, unchecked = p.vary(in, fingerprint)
+			p.timeout = time.Minute + 20*time.Since(began)
+			difference, failure = p.vary(in, fingerprint)
 			return difference
 		}
 	}
 	difference, err = in.Verify(c.t.Context(), c.build, o)
-	if difference == "" && err == nil && unchecked != nil {
-		c.t.Logf("not checked: %v", unchecked)
+	switch {
+	case difference != "" || err != nil:
+		return difference, err
+	case failure != nil:
+		return fmt.Sprintf(notChecked, failure), nil
 	}
-	return difference, err
+	for _, what := range p.unchecked {
+		c.t.Logf("not checked: %s", what)
+	}
+	return "", nil
 }
+
+// notChecked is the failure of a check whose child could not do its job.
+const notChecked = `the clock, the time zone and global variables could not be checked: %v
+The child runs this test again up to the check, and runs each pipeline of enginetest.Run some more times first.
+If those runs change the test's results, look for a global variable, or give the check a test of its own.
+If the test cannot run twice, leave these variations out with ` + InProcessVar + `=1 in its environment.`

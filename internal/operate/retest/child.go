@@ -14,6 +14,8 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/verify/purity"
 )
 
+const dependsOnHistory = "the results depend on what the process has computed before"
+
 // ownJob returns the job of this process, or nil if it is not a child.
 var ownJob = sync.OnceValue(func() *job {
 	var j job
@@ -24,10 +26,17 @@ var ownJob = sync.OnceValue(func() *job {
 })
 
 // BeforeRun must be called before a test's own run of a pipeline. It does nothing unless the process is a child.
-func BeforeRun(in *scripted.Input, pl *plan.Plan) {
-	if j := ownJob(); j != nil {
-		j.Priming.run(in, func() (*plan.Plan, error) { return pl, nil })
+func BeforeRun(in *scripted.Input, pl *plan.Plan) error {
+	j := ownJob()
+	if j == nil {
+		return nil
 	}
+	build := func() (*plan.Plan, error) { return pl, nil }
+	if j.ChecksFirstRun {
+		return j.checkFirstRun(subject{in, build, map[*setting]result{}})
+	}
+	j.Priming.run(in, build)
+	return nil
 }
 
 // do does the job. It writes the report after each part, because a fake clock can end the process.
@@ -37,6 +46,12 @@ func (j *job) do(build scripted.Build) error {
 		return err
 	}
 	s := subject{sent.input(), build, map[*setting]result{}}
+	if j.ChecksFirstRun {
+		if err := j.checkFirstRun(s); err != nil || j.hasReported {
+			return err
+		}
+		return writeJSON(j.Dir, reportFile, report{IsComplete: true})
+	}
 	j.Priming.run(s.in, build)
 	if !j.Varies {
 		r, err := j.observe(s)
@@ -86,7 +101,7 @@ func (j *job) observe(s subject) (r report, err error) {
 	if f := calls.Finding(); f != nil {
 		f.Varied = "a new process, which has first seen other records, or another order"
 		f.Cause = "a global variable that calls fill, such as a cache of ids; keep it in a state"
-		r.Difference = "the results depend on what the process has computed before\n" + f.String()
+		r.Difference = dependsOnHistory + "\n" + f.String()
 	}
 	if j.SavesCalls {
 		var saved bytes.Buffer

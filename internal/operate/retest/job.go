@@ -31,12 +31,16 @@ type job struct {
 	// Priming is how the child fills global variables first. It also does so before the test's own runs, which would
 	// fill them otherwise.
 	Priming priming
+	// ChecksFirstRun makes it compare its first run with later ones, also before the test's own runs.
+	ChecksFirstRun bool
 	// Varies makes it vary the time zone and the clock.
 	Varies bool
 	// IsUnstable says that the results are known to differ from run to run.
 	IsUnstable bool
 	// SavesCalls makes it write the calls of functions to callsFile. ComparesCalls makes it compare its own with those.
 	SavesCalls, ComparesCalls bool
+
+	hasReported bool // the child has found that its first run differs
 }
 
 // report is a child's answer.

@@ -29,51 +29,46 @@ type parent struct {
 	*Check
 	timeout time.Duration // of each child
 	dir     string
+	// unchecked describes the variations that were made, but prove nothing about this pipeline.
+	unchecked []string
 }
 
-// vary implements scripted.Options.Elsewhere. Its error says what it could not check, and why.
-func (p *parent) vary(in *scripted.Input, fingerprint uint64) (difference string, unchecked error) {
-	const everything = "the clock, the time zone and global variables"
+// vary implements scripted.Options.Elsewhere. Its error says that a child could not do its job.
+func (p *parent) vary(in *scripted.Input, fingerprint uint64) (difference string, err error) {
 	dir, remove, err := scratch.Make("", "tridentd-test-")
 	if err != nil {
-		return "", fmt.Errorf("%s: %w", everything, err)
+		return "", err
 	}
 	defer remove() //nolint:errcheck // the next check removes what is left
 	p.dir = dir
 	if err := writeJSON(dir, inputFile, sentOf(in)); err != nil {
-		return "", fmt.Errorf("%s: %w", everything, err)
+		return "", err
 	}
-	primes := fingerprint != 0
-	varying := job{Varies: true, IsUnstable: !primes}
-	if primes {
-		varying.Priming = lastLeads
+	if fingerprint == 0 {
+		r, err := p.start(job{Varies: true, IsUnstable: true})
+		return r.Difference, err
 	}
-	first, err := p.start(varying)
-	if err != nil && primes && !errors.Is(err, context.DeadlineExceeded) {
-		// The test may have noticed the additional runs.
-		unchecked = fmt.Errorf("global variables that the test's own runs fill: %w", err)
-		first, err = p.start(job{Varies: true})
-		primes = false
+	if r, err := p.start(job{ChecksFirstRun: true}); r.Difference != "" || err != nil {
+		return r.Difference, err
 	}
+	varied, err := p.start(job{Varies: true, Priming: lastLeads})
 	switch {
-	case err != nil:
-		return "", fmt.Errorf("%s: %w", everything, err)
-	case first.Difference != "":
-		return first.Difference, nil
-	case !first.IsComplete:
-		unchecked = errors.Join(unchecked, fmt.Errorf("the clock: the child process has ended early: %s", p.output()))
-	case first.Unchecked != "":
-		unchecked = errors.Join(unchecked, errors.New(first.Unchecked))
+	case varied.Difference != "" || err != nil:
+		return varied.Difference, err
+	case !varied.IsComplete:
+		return "", fmt.Errorf("a child process has ended while it varied the clock: %s", p.output())
+	case varied.Unchecked != "":
+		p.unchecked = append(p.unchecked, varied.Unchecked)
 	}
-	if !primes {
-		return "", unchecked
+	difference, err = p.tryPrimings(in, fingerprint, varied.Fingerprint)
+	if errors.Is(err, errOwnResults) {
+		p.unchecked = append(p.unchecked, "global variables: "+err.Error())
+		return "", nil
 	}
-	difference, err = p.tryPrimings(in, fingerprint, first.Fingerprint)
-	if err != nil {
-		unchecked = errors.Join(unchecked, fmt.Errorf("global variables: %w", err))
-	}
-	return difference, unchecked
+	return difference, err
 }
+
+var errOwnResults = errors.New("each process has other results, so the test's pipeline or services differ between them")
 
 // tryPrimings looks for a priming that changes the results. plain is the parent's fingerprint, and primed is that of
 // the child with the first priming, which has already run.
@@ -98,7 +93,6 @@ func (p *parent) tryPrimings(in *scripted.Input, plain, primed uint64) (differen
 // priming several times, and a function must be at fault.
 func (p *parent) blamePriming(how priming, primed uint64) (difference string, err error) {
 	const rounds = 2
-	errOwnResults := errors.New("each process has other results, so the test's pipeline or services differ between them")
 	var plain uint64
 	for round := range rounds {
 		r, err := p.start(job{SavesCalls: true})

@@ -35,6 +35,12 @@ type TestWithOptions interface {
 	VerifyOptions() Options
 }
 
+// FirstRunCause is the likely cause if the first run of a process has other results than the later ones.
+const FirstRunCause = "a global variable that calls fill, such as a set of the keys seen so far; keep it in a state"
+
+// FirstRunDiffers describes that difference if no function is known to cause it.
+const FirstRunDiffers = "the first run has other results than the later ones\n  likely cause: " + FirstRunCause
+
 // verifySpill is a budget under which all but the smallest batches spill.
 const verifySpill = 16 << 10
 
@@ -69,6 +75,9 @@ func (in *Input) Verify(ctx context.Context, build Build, o Options) (difference
 	if difference != "" {
 		return difference, nil
 	}
+	if v.first != 0 && v.first != v.want.fingerprint {
+		return FirstRunDiffers, nil
+	}
 	return v.crashes(ctx)
 }
 
@@ -91,6 +100,7 @@ type verification struct {
 
 	firstProcs int // GOMAXPROCS during the first run
 
+	first   uint64        // the fingerprint of the run with a guard; 0 if there was none, or if it has failed
 	want    *outcome      // of the first run without a guard
 	guarded *purity.Guard // nil unless its run has found a suspect
 }
@@ -102,7 +112,7 @@ func (v *verification) guard(ctx context.Context) (string, error) {
 		return "", err
 	}
 	g := purity.NewGuard(v.guardBudget(), false)
-	v.in.Fingerprint(ctx, v.build, g) //nolint:errcheck // the next run reports an error
+	v.first, _ = v.in.Fingerprint(ctx, v.build, g) // the next run reports an error
 	if g.Suspect() != nil {
 		v.guarded = g
 	}
