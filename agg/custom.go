@@ -215,15 +215,17 @@ func Reduce[T any](name string, f func(acc, v T) T) Aggregation[T] {
 
 // Fold is like Reduce, with an accumulator of another type, which init creates for each new key.
 func Fold[T, A any](name string, init func() A, f func(A, T) A) Aggregation[T] {
-	return newFolder(name, "fold", func(acc *A, has bool, v T) {
+	fold := newFolder(name, "fold", func(acc *A, has bool, v T) {
 		if !has {
 			*acc = init()
 		}
 		*acc = f(*acc, v)
 	}, f, init)
+	fold.init = init
+	return fold
 }
 
-func newFolder[T, A any](name, fn string, step func(acc *A, has bool, v T), declared ...any) Aggregation[T] {
+func newFolder[T, A any](name, fn string, step func(acc *A, has bool, v T), declared ...any) *folder[T, A] {
 	f := &folder[T, A]{name: name, fn: fn, step: step, declared: declared}
 	var err error
 	f.row, f.err = value.RowOf[A](scalarName[A](name)...)
@@ -242,6 +244,15 @@ type folder[T, A any] struct {
 	err      error
 	step     func(acc *A, has bool, v T) // has is false for the first value of a key
 	declared []any                       // see probe.Function
+	init     func() A                    // nil for Reduce
+}
+
+// InitialCells implements aggport.Initial.
+func (f *folder[T, A]) InitialCells() ([]byte, error) {
+	if f.init == nil {
+		return nil, nil
+	}
+	return appendCustom(nil, f.name, f.row, f.init())
 }
 
 func (f *folder[T, A]) Columns() []state.Column { return columnsOf(f.row, f.fn) }

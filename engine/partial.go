@@ -126,6 +126,10 @@ func all[T any](s Stream[T]) Grouped[bool, T] {
 
 // BatchAggregateAll emits one aggregate for each batch that has values. It is Trident's aggregate on an ungrouped
 // stream. R and name are as for [BatchAggregate].
+//
+// In a [Query], it also emits the aggregate of no values: counts and sums are 0, lists are empty, and agg.Fold gives its
+// initial value. It emits nothing for agg.Reduce and agg.Combine, or if a result such as a minimum is null and R cannot
+// hold that.
 func BatchAggregateAll[R, T any](s Stream[T], name string, a agg.Aggregation[T]) Stream[R] {
 	totals := BatchAggregate[R](all(s), name, a)
 	out := derive[R](totals)
@@ -134,5 +138,8 @@ func BatchAggregateAll[R, T any](s Stream[T], name string, a agg.Aggregation[T])
 		next := out.n.build(b)
 		return func(rc *rec, v Total[bool, R]) { next(rc, v.Value) }
 	})
+	if s.p.outer != nil {
+		emitEmptyTotal(out, a)
+	}
 	return out
 }

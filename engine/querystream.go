@@ -161,7 +161,7 @@ func distinctSorted(names []string) []string {
 	return slices.Compact(names)
 }
 
-// argumentsTask sends the arguments of one call through the query's chain.
+// argumentsTask sends one value, such as the arguments of a call, through a chain of a query.
 type argumentsTask[A any] struct {
 	chains[A]
 	args A

@@ -79,7 +79,7 @@ func TestQuery(t *testing.T) {
 	if got := enginetest.Ask(r.At(1), c.sum, sentence{"a c d a"}); !slices.Equal(got, []int64{4}) {
 		t.Errorf("sum at txid 1: %v", got)
 	}
-	if got := enginetest.Ask(r, c.sum, sentence{""}); len(got) != 0 {
+	if got := enginetest.Ask(r, c.sum, sentence{""}); !slices.Equal(got, []int64{0}) {
 		t.Errorf("sum of nothing: %v", got)
 	}
 	each := enginetest.Ask(r, c.each, sentence{"a c d b"})

@@ -38,8 +38,8 @@ func TestReach(t *testing.T) {
 	ask("people\n     7\n", "/news")
 	ask("[\n  {\"people\": 6}\n]\n", "url=/blog", "--format", "json")
 	ask("people\n     2\n", "/about", "--at-least", "1")
-	ask("people\n", "/nowhere", "--format", "csv")
-	ask("people\n", "/news", "--at-txid", "0")
+	ask("people\n0\n", "/nowhere", "--format", "csv")
+	ask("people\n     0\n", "/news", "--at-txid", "0")
 	fails := func(code int, want string, args ...string) {
 		t.Helper()
 		out, errs, got := reach(append([]string{"query", "--data", data}, args...)...)

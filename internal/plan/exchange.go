@@ -34,6 +34,9 @@ type Exchange struct {
 	// Total, if set, makes the only row of an aggregate without groups exist from the first batch on. It requires a
 	// Fold or a Process.
 	Total *Total
+	// WithoutRows is set for an aggregate without groups in a Query. It creates the task that replaces those of Next in a
+	// call that sends it no rows. That task is like one of Query.NewTask, or nil if there is no result.
+	WithoutRows func() (Task, error)
 	// Deletable is nil unless users can delete keys of the exchange.
 	Deletable *Deletable
 	// Producers names the exchanges whose results it retracts when they change. Only messages depend on it.

@@ -45,8 +45,8 @@ type Aggregate struct {
 	// OnlyFull leaves count windows of changing rows out of the results while they lack rows.
 	OnlyFull bool `json:",omitempty"`
 
-	// Total makes the one row exist also while there are no input rows. It needs a State without a TTL, and neither a Key
-	// nor Windows. A new pipeline then runs its first batch at once, unless WaitsForInput is set.
+	// Total makes the one row exist also while there are no input rows. It needs a query or a State without a TTL,
+	// and neither a Key nor Windows. A new pipeline then runs its first batch at once, unless WaitsForInput is set.
 	Total, WaitsForInput bool `json:",omitempty"`
 
 	// HasGroupingSets says that each input row is repeated for several grouping sets. Only messages depend on it.

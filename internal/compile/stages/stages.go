@@ -186,13 +186,13 @@ func (s *Step) TakesEmptyTotal() bool {
 	return s.To.Next != nil && slices.ContainsFunc(s.To.Next.Steps, (*Step).TakesEmptyTotal) // it forwards the rows
 }
 
-// AfterTotal reports whether the stage reads an aggregate that always has one row.
+// AfterTotal reports whether the stage reads a stored aggregate that always has one row.
 func (s *Stage) AfterTotal() bool {
 	if s.After == nil {
 		return false
 	}
 	a, ok := s.After.Node.(*rel.Aggregate)
-	return ok && a.Total
+	return ok && a.Total && a.State != nil
 }
 
 // Reads reports whether a step of the stage reads a column.

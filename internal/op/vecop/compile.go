@@ -315,7 +315,10 @@ func (c compiler) aggregateExchange(x *stages.Operator, a *rel.Aggregate) *plan.
 			expire(e, x)
 		}
 	}
-	if a.Total {
+	switch {
+	case a.Total && a.State == nil:
+		e.WithoutRows = func() (plan.Task, error) { return newEmptyTotalTask(e.Next(), a) }
+	case a.Total:
 		e.Total = &plan.Total{Key: []byte{}, Eager: !a.WaitsForInput}
 	}
 	switch {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
@@ -79,6 +80,28 @@ func (t *queryTask) End() error {
 		return err
 	}
 	return t.task.End()
+}
+
+// emptyTotalTask passes the aggregate of no rows through the stage after a query's total.
+type emptyTotalTask struct {
+	plan.StageTask
+	cells []byte
+}
+
+func newEmptyTotalTask(next plan.StageTask, a *rel.Aggregate) (plan.Task, error) {
+	cells, err := aggcell.ZeroSums(stored.ZeroCells(a.Values))
+	return &emptyTotalTask{next, cells}, err
+}
+
+// Process implements plan.Task. The executor does not call it for a query.
+func (*emptyTotalTask) Process(*batch.Chunk) error { panic("vecop: a query takes no records") }
+
+// End implements plan.Task.
+func (t *emptyTotalTask) End() error {
+	if err := t.Row(nil, plan.AppendVacant(nil, t.cells)); err != nil {
+		return err
+	}
+	return t.StageTask.End()
 }
 
 // answerStep encodes the rows of a query's answer. Only one path leads to it, so it is its own collector.

@@ -246,15 +246,9 @@ func (r *answering) run(args any) (err error) {
 			err = batch.NewError(batch.Permanent, batch.CodeUserError, "query", &compute.PanicError{Value: v, Stack: debug.Stack()}, "fix the function")
 		}
 	}()
-	tc := r.context(0)
-	task := r.q.NewTask(args)
-	if err := task.Begin(tc); err != nil {
+	if err := r.runTask(r.q.NewTask(args)); err != nil {
 		return err
 	}
-	if err := task.End(); err != nil {
-		return err
-	}
-	r.take(tc)
 	for i, e := range r.q.Exchanges {
 		r.out[i].Finish()
 		if err := r.exchange(e, r.out[i]); err != nil {
@@ -262,6 +256,31 @@ func (r *answering) run(args any) (err error) {
 		}
 	}
 	return context.Cause(r.ctx)
+}
+
+// runTask runs a task that needs no input.
+func (r *answering) runTask(task plan.Task) error {
+	tc := r.context(0)
+	if err := task.Begin(tc); err != nil {
+		return err
+	}
+	if err := task.End(); err != nil {
+		return err
+	}
+	r.take(tc)
+	return nil
+}
+
+// withoutRows passes on the result that an exchange has without input, if any.
+func (r *answering) withoutRows(e *plan.Exchange) error {
+	if e.WithoutRows == nil {
+		return nil
+	}
+	task, err := e.WithoutRows()
+	if task == nil || err != nil {
+		return err
+	}
+	return r.runTask(task)
 }
 
 // take adds a task's output, if it has any, to the answer.
@@ -274,7 +293,7 @@ func (r *answering) take(tc *plan.TaskContext) {
 // exchange merges the deltas of each key and passes them to the next stage, shard by shard, as a batch does.
 func (r *answering) exchange(e *plan.Exchange, in *plan.Deltas) error {
 	if in.Len() == 0 {
-		return nil
+		return r.withoutRows(e)
 	}
 	task := e.Next()
 	if lookup, ok := e.Kind.(*plan.Lookup); ok {

@@ -88,7 +88,7 @@ func batchAggregateKind() stepKind {
 			Item: &setting.Field{Kind: setting.Aggregate}, Operator: true,
 			Example: "batch_aggregate:\n  n: count()",
 			Doc: "Emits one row per group and batch, with the group fields and aggregates. Results depend on " +
-				"batch boundaries.",
+				"batch boundaries. In a query, it has a row even without input unless it has groups; counts and sums are then 0.",
 		},
 		role: roleBatchAggregate, fallible: true,
 		parse: func(b *modeler, st *stepDecl, _ *setting.Node) stepOp { return b.aggregate(st) },
@@ -232,8 +232,10 @@ func (s *aggregateStep) check(c *typeChecker, p *path) {
 	if a.State != nil {
 		s.checkEmit(c)
 		a.Total = len(p.keys) == 0 && a.Windows == nil && a.State.TTL == nil
-		a.WaitsForInput = a.Total
+	} else {
+		a.Total = len(p.keys) == 0 && c.outer != nil // it is in a query
 	}
+	a.WaitsForInput = a.Total
 	first := len(a.Inputs) == 0
 	in := p.Send(end, a, 0)
 	in.Key = rel.IDs(p.keys)
