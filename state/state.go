@@ -33,13 +33,16 @@ type Window struct {
 	Slide     int64 `json:"slide,omitempty"` // nanoseconds from one start to the next; 0: Size
 	// Zone is the time zone of the window boundaries, such as Europe/Berlin; empty for UTC.
 	Zone string `json:"zone,omitempty"`
+	// Calendar reports that the windows are calendar months. Size and Slide then count 31 days for each month, and Zone is
+	// not empty.
+	Calendar bool `json:"calendar,omitempty"`
 	// ByBatch reports that the windows use batch timestamps (processing time) instead of event time.
 	ByBatch bool `json:"by_batch,omitempty"`
 }
 
 // Layout returns the layout of the window boundaries. Zone must be a known time zone.
 func (w *Window) Layout() window.Layout {
-	l := window.Layout{Size: w.Size, Slide: w.Slide, Offset: w.Offset}
+	l := window.Layout{Size: w.Size, Slide: w.Slide, Offset: w.Offset, Calendar: w.Calendar}
 	if w.Zone != "" {
 		var err error
 		if l.Zone, err = window.LoadZone(w.Zone); err != nil {

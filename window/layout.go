@@ -15,6 +15,9 @@ import (
 type Layout struct {
 	Size, Slide, Offset int64
 	Zone                *time.Location // nil: UTC
+	// Calendar says that the windows are calendar months. Size and Slide then count 31 days for each month, Offset is less
+	// than 28 days, and Zone is not nil.
+	Calendar bool
 
 	// last caches the latest result of zoned, because looking up a zone's rules is slow. It is valid for the times in
 	// [from, to).
@@ -43,7 +46,7 @@ func (l *Layout) End(start int64) int64 {
 	if l.Zone == nil {
 		return add(start, l.Size)
 	}
-	return l.reached(add(l.wallStart(start), l.Size))
+	return l.reached(l.after(l.wallStart(start), l.Size))
 }
 
 // Starts appends the starts of all windows that hold the time nanos, the earliest first.
@@ -72,9 +75,9 @@ func (l *Layout) zoned(nanos int64) []int64 {
 	every := l.every()
 	wall := l.wallStart(nanos)
 	l.last = l.last[:0]
-	l.from, l.to = l.reached(wall), l.reached(add(wall, every))
+	l.from, l.to = l.reached(wall), l.reached(l.after(wall, every))
 	for {
-		end := l.reached(add(wall, l.Size))
+		end := l.reached(l.after(wall, l.Size))
 		if end <= nanos {
 			l.from = max(l.from, end)
 			break
@@ -87,7 +90,7 @@ func (l *Layout) zoned(nanos int64) []int64 {
 		if wall < math.MinInt64+every {
 			break
 		}
-		wall -= every
+		wall = l.after(wall, -every)
 	}
 	slices.Reverse(l.last)
 	return l.last
@@ -97,12 +100,28 @@ func (l *Layout) zoned(nanos int64) []int64 {
 func (l *Layout) wallStart(nanos int64) int64 {
 	_, off := time.Unix(0, nanos).In(l.Zone).Zone()
 	every := l.every()
-	wall := Start(add(nanos, int64(off)*int64(time.Second)), every, l.Offset)
+	wall := l.floor(add(nanos, int64(off)*int64(time.Second)))
 	// After the clocks were set back, a window with a later wall-clock start may have begun already.
-	for n := add(wall, every); n > wall && l.reached(n) <= nanos; n = add(n, every) {
+	for n := l.after(wall, every); n > wall && l.reached(n) <= nanos; n = l.after(n, every) {
 		wall = n
 	}
 	return wall
+}
+
+// floor returns the last start of a window that is not after wall. Both are wall-clock times.
+func (l *Layout) floor(wall int64) int64 {
+	if l.Calendar {
+		return l.monthStart(wall, 0)
+	}
+	return Start(wall, l.every(), l.Offset)
+}
+
+// after returns the wall-clock time that is a size or a slide after the start of a window. length may be negative.
+func (l *Layout) after(start, length int64) int64 {
+	if l.Calendar {
+		return l.monthStart(start, monthsIn(length))
+	}
+	return add(start, length)
 }
 
 // furthest is an upper bound on the UTC offset of any time zone.

@@ -4,6 +4,7 @@
 package window
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -19,13 +20,16 @@ const (
 	OfCount               // count windows of N values per key
 )
 
-// Windows is a window definition. Create one with Tumbling, Sliding, Session, Count or SlidingCount.
+// Windows is a window definition. Create one with Tumbling, Sliding, Months, SlidingMonths, Session, Count, SlidingCount
+// or TrailingCount.
 type Windows struct {
 	kind                Kind
 	size, slide, offset time.Duration // for sessions, size is the gap
 	n, step             int64
 	zone                string
 	byBatch             bool
+	calendar            bool // see Layout.Calendar
+	trailing            bool // see TrailingCount
 }
 
 // Tumbling returns windows of one size that follow each other without gap or overlap. They are aligned to
@@ -53,7 +57,15 @@ func Count(n int64) Windows { return Windows{kind: OfCount, n: n, step: n} }
 // SlidingCount returns windows of n values, starting a new one every slide values of a key.
 func SlidingCount(n, slide int64) Windows { return Windows{kind: OfCount, n: n, step: slide} }
 
-// Offset returns w moved by offset, which is at least 0 and less than the size, or the slide if there is one.
+// TrailingCount returns windows that end after every slide values of a key, and hold its last n values. The first ones
+// hold fewer: with n = 5 and slide = 2, they have the values 1–2, 1–4, 2–6 and 4–8. It is Trident's slidingWindow by
+// count, and Flink's countWindow(n, slide).
+func TrailingCount(n, slide int64) Windows {
+	return Windows{kind: OfCount, n: n, step: slide, trailing: slide != n}
+}
+
+// Offset returns w moved by offset, which is at least 0 and less than the size, or the slide if there is one. For
+// calendar months, it is less than 28 days.
 func (w Windows) Offset(offset time.Duration) Windows {
 	w.offset = offset
 	return w
@@ -104,6 +116,9 @@ func (w Windows) Validate() error {
 		return nil
 	case OfTime:
 	}
+	if w.calendar {
+		return w.validateMonths()
+	}
 	every := w.size
 	switch {
 	case w.size <= 0:
@@ -135,7 +150,8 @@ func (w Windows) Validate() error {
 // Kind returns the window type.
 func (w Windows) Kind() Kind { return w.kind }
 
-// Size returns the window length, or the session gap, in nanoseconds.
+// Size returns the window length, or the session gap, in nanoseconds. A calendar month counts as 31 days, here and
+// in Slide.
 func (w Windows) Size() int64 { return int64(w.size) }
 
 // Slide returns the interval between window starts in nanoseconds, or 0 for tumbling windows.
@@ -144,14 +160,23 @@ func (w Windows) Slide() int64 { return int64(w.slide) }
 // OffsetNanos returns the value passed to Offset, in nanoseconds.
 func (w Windows) OffsetNanos() int64 { return int64(w.offset) }
 
-// ZoneName returns the name passed to Zone, or "" for UTC.
-func (w Windows) ZoneName() string { return w.zone }
+// ZoneName returns the name passed to Zone, or "" for UTC. Windows have one length if it is "", so calendar months have
+// "UTC" instead.
+func (w Windows) ZoneName() string {
+	if w.calendar {
+		return cmp.Or(w.zone, "UTC")
+	}
+	return w.zone
+}
 
 // BatchTime reports whether the windows use the batch timestamp.
 func (w Windows) BatchTime() bool { return w.byBatch }
 
 // Values returns the size and slide of a count window.
 func (w Windows) Values() (n, every int64) { return w.n, w.step }
+
+// Trailing reports whether count windows are aligned by their ends, as those of TrailingCount are.
+func (w Windows) Trailing() bool { return w.trailing }
 
 // Start returns the start of the last window that contains the time nanos. Both are in nanoseconds since 1970. It
 // applies only to tumbling and sliding windows.
@@ -173,9 +198,9 @@ func (w Windows) End(start int64) int64 {
 }
 
 func (w Windows) layout() Layout {
-	l := Layout{Size: int64(w.size), Slide: int64(w.slide), Offset: int64(w.offset)}
-	if w.zone != "" {
-		zone, err := LoadZone(w.zone)
+	l := Layout{Size: int64(w.size), Slide: int64(w.slide), Offset: int64(w.offset), Calendar: w.calendar}
+	if name := w.ZoneName(); name != "" {
+		zone, err := LoadZone(name)
 		if err != nil {
 			panic("window: " + err.Error())
 		}
@@ -186,13 +211,19 @@ func (w Windows) layout() Layout {
 
 func (w Windows) String() string {
 	var s string
-	switch {
+	switch months, slide := w.Months(); {
+	case w.trailing:
+		return fmt.Sprintf("count %d, every %d, trailing", w.n, w.step)
 	case w.kind == OfCount && w.step == w.n:
 		return fmt.Sprintf("count %d", w.n)
 	case w.kind == OfCount:
 		return fmt.Sprintf("count %d, every %d", w.n, w.step)
 	case w.kind == OfSession:
 		s = "session " + w.size.String()
+	case w.calendar && slide != 0:
+		s = fmt.Sprintf("months %d, every %d", months, slide)
+	case w.calendar:
+		s = fmt.Sprintf("months %d", months)
 	case w.slide != 0:
 		s = fmt.Sprintf("sliding %s, every %s", w.size, w.slide)
 	default:
@@ -201,8 +232,8 @@ func (w Windows) String() string {
 	if w.offset != 0 {
 		s += ", offset " + w.offset.String()
 	}
-	if w.zone != "" {
-		s += ", zone " + w.zone
+	if zone := w.ZoneName(); zone != "" {
+		s += ", zone " + zone
 	}
 	if w.byBatch {
 		s += ", by batch time"

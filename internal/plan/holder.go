@@ -65,6 +65,9 @@ func windowsHolder(rows *State, clock Clock) Holder {
 		return Holder{Item: "open session", Timing: fmt.Sprintf("gap %d, clock %d", rows.Gap, clock), IsSensitive: true}
 	}
 	timing := fmt.Sprintf("size %d, slide %d, offset %d, zone %q, clock %d", w.Size, w.Slide, w.Offset, w.Zone, clock)
+	if w.Calendar {
+		timing += ", calendar"
+	}
 	return Holder{Item: "open window", Timing: timing}
 }
 

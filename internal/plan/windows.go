@@ -38,9 +38,10 @@ func (w *Windows) Fixed() *state.Window {
 	if w == nil || w.Keyed() {
 		return nil
 	}
+	months, _ := w.Shape.Months()
 	return &state.Window{
 		Size: w.Shape.Size(), Offset: w.Shape.OffsetNanos(), Retention: int64(w.Retention),
-		Slide: w.Shape.Slide(), Zone: w.Shape.ZoneName(), ByBatch: w.Shape.BatchTime(),
+		Slide: w.Shape.Slide(), Zone: w.Shape.ZoneName(), Calendar: months > 0, ByBatch: w.Shape.BatchTime(),
 	}
 }
 
@@ -51,15 +52,19 @@ type storedWindows struct {
 	Rows, Every                    int64         `json:",omitempty"`
 	Zone                           string        `json:",omitempty"`
 	ByBatch, HidesOpen             bool          `json:",omitempty"`
+	Months, EveryMonths            int           `json:",omitempty"`
+	Trailing                       bool          `json:",omitempty"`
 }
 
 // MarshalJSON implements json.Marshaler.
 func (w *Windows) MarshalJSON() ([]byte, error) {
 	s := w.Shape
 	rows, every := s.Values()
+	months, everyMonths := s.Months()
 	return json.Marshal(storedWindows{
 		s.Kind(), time.Duration(s.Size()), time.Duration(s.Slide()), time.Duration(s.OffsetNanos()), w.Retention,
 		rows, every, s.ZoneName(), s.BatchTime(), w.HidesOpen,
+		months, everyMonths, s.Trailing(),
 	})
 }
 
@@ -70,10 +75,16 @@ func (w *Windows) UnmarshalJSON(text []byte) error {
 		return err
 	}
 	switch {
+	case s.Trailing:
+		w.Shape = window.TrailingCount(s.Rows, s.Every)
 	case s.Kind == window.OfCount:
 		w.Shape = window.SlidingCount(s.Rows, s.Every)
 	case s.Kind == window.OfSession:
 		w.Shape = window.Session(s.Size)
+	case s.EveryMonths != 0:
+		w.Shape = window.SlidingMonths(s.Months, s.EveryMonths)
+	case s.Months != 0:
+		w.Shape = window.Months(s.Months)
 	case s.Slide != 0:
 		w.Shape = window.Sliding(s.Size, s.Slide)
 	default:

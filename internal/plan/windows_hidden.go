@@ -18,6 +18,9 @@ func SlidesRegularly(w *state.Window) bool { return w != nil && w.Slide >= minSl
 // WhyNotHidden says why an aggregate of append-only rows with the given values cannot have State.HidesOpen. It returns ""
 // if it can.
 func (w *Windows) WhyNotHidden(values []state.Column) string {
+	if months, _ := w.Shape.Months(); months > 0 {
+		return "it is not available for windows of months"
+	}
 	areSessions := w.Shape.Kind() == window.OfSession
 	if !areSessions && !SlidesRegularly(w.Fixed()) {
 		return "it needs sessions, or sliding windows without a zone that are at least a millisecond apart"

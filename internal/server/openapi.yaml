@@ -1419,6 +1419,7 @@ components:
             retention: {type: integer}
             slide: {type: integer}
             zone: {type: string}
+            calendar: {type: boolean, description: The windows are calendar months. Size and slide count 31 days for each.}
             by_batch: {type: boolean}
     Row:
       type: object

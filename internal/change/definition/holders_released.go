@@ -88,7 +88,8 @@ func (c *Change) formerSinks(was *plan.StateDefinition, now plan.Holder) (names 
 // hasSameLastStep reports whether two versions of a state have the same windows or, without windows, the same operator.
 func hasSameLastStep(was, is *plan.StateDefinition) bool {
 	if a, b := was.Schema.Window, is.Schema.Window; a != nil || b != nil {
-		return a != nil && b != nil && a.Size == b.Size && a.Slide == b.Slide && a.Offset == b.Offset && a.Zone == b.Zone
+		return a != nil && b != nil && a.Size == b.Size && a.Slide == b.Slide && a.Offset == b.Offset && a.Zone == b.Zone &&
+			a.Calendar == b.Calendar
 	}
 	last := func(s *plan.StateDefinition) []string {
 		if len(s.Paths) == 0 {

@@ -7,8 +7,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/window"
 )
 
 // namesOf returns the names that occur in a or in b, sorted and without duplicates.
@@ -91,9 +93,16 @@ func windowText(w *state.Window) string {
 	if w == nil {
 		return ""
 	}
-	text := " in windows of " + durationText(w.Size)
+	size, slide := durationText(w.Size), durationText(w.Slide)
+	if w.Calendar {
+		layout := window.Layout{Size: w.Size, Slide: w.Slide, Calendar: true}
+		months, every := layout.Months()
+		size = phrase.Count(int64(months), "month", "months")
+		slide = phrase.Count(int64(every), "month", "months")
+	}
+	text := " in windows of " + size
 	if w.Slide != 0 {
-		text += " every " + durationText(w.Slide)
+		text += " every " + slide
 	}
 	if w.Offset != 0 {
 		text += " offset " + durationText(w.Offset)

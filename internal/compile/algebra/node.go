@@ -17,6 +17,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/window"
 )
 
 // ID identifies a column within a tree.
@@ -225,11 +226,19 @@ type Windows struct {
 	Zone string `json:",omitempty"`
 	// Offset moves the windows. It is from 0 to less than Slide.
 	Offset time.Duration `json:",omitempty"`
+	// Calendar is window.Layout.Calendar. It requires a Zone.
+	Calendar bool `json:",omitempty"`
+}
+
+// Months returns the size and the slide of calendar windows in months, and zeros for other windows.
+func (w Windows) Months() (size, slide int) {
+	layout := window.Layout{Size: int64(w.Size), Slide: int64(w.Slide), Calendar: w.Calendar}
+	return layout.Months()
 }
 
 // ShareEnds reports whether two windows can have the same end, as hopping ones do where the clocks skip an hour.
 func (w Windows) ShareEnds() bool {
-	return w.Zone != "" && w.Slide < w.Size
+	return w.Zone != "" && w.Slide < w.Size && !w.Calendar
 }
 
 // Call is a call of a function of package aggfunc.

@@ -188,9 +188,14 @@ func (w Windows) String() string {
 	if w.Gap > 0 {
 		return "sessions with gap " + w.Gap.String()
 	}
-	text := "windows " + w.Size.String()
+	size, slide := w.Size.String(), w.Slide.String()
+	if months, every := w.Months(); months > 0 {
+		size = fmt.Sprint(months, "mo")
+		slide = fmt.Sprint(every, "mo")
+	}
+	text := "windows " + size
 	if w.Slide != w.Size {
-		text += " every " + w.Slide.String()
+		text += " every " + slide
 	}
 	if w.Offset != 0 {
 		text += " offset " + w.Offset.String()

@@ -239,9 +239,13 @@ func (l *Lowerer) windowRetention() time.Duration {
 }
 
 func shape(w algebra.Windows) window.Windows {
-	switch {
+	switch months, every := w.Months(); {
 	case w.Gap > 0:
 		return window.Session(w.Gap)
+	case every < months:
+		return window.SlidingMonths(months, every).Offset(w.Offset).Zone(w.Zone)
+	case months > 0:
+		return window.Months(months).Offset(w.Offset).Zone(w.Zone)
 	case w.Slide < w.Size:
 		return window.Sliding(w.Size, w.Slide).Offset(w.Offset).Zone(w.Zone)
 	}

@@ -32,7 +32,7 @@ func expandTime(root *node, columns *algebra.Columns) *node {
 func gridOf(w algebra.Windows) sqlfunc.Grid { return sqlfunc.Grid{Stride: w.Slide, Offset: w.Offset} }
 
 func localWindows(w algebra.Windows) sqlfunc.LocalWindows {
-	return sqlfunc.LocalWindows{Zone: w.Zone, Size: w.Size, Slide: w.Slide, Offset: w.Offset}
+	return sqlfunc.LocalWindows{Zone: w.Zone, Size: w.Size, Slide: w.Slide, Offset: w.Offset, Calendar: w.Calendar}
 }
 
 func expandWindow(n *node) *node {

@@ -119,16 +119,29 @@ func byText[P, R any](compile func(string) (P, error), f func(P, stamp) R) kerne
 
 // Duration returns the length of a constant interval. ok is false if it has months, or is longer than 100 years.
 func Duration(v Value) (d time.Duration, ok bool) {
+	length, ok := constantInterval(v)
+	if !ok {
+		return 0, false
+	}
+	const most = 36525 // days
+	ok = length.Months == 0 && max(length.Days, -length.Days, length.Micros/pgtext.Day, -length.Micros/pgtext.Day) <= most
+	return time.Duration(length.Days*pgtext.Day+length.Micros) * time.Microsecond, ok
+}
+
+// Months returns the length of a constant interval that has nothing but months and years.
+func Months(v Value) (n int, ok bool) {
+	length, ok := constantInterval(v)
+	return int(length.Months), ok && length.Months != 0 && length.Days == 0 && length.Micros == 0
+}
+
+func constantInterval(v Value) (length pgtext.Interval, ok bool) {
 	if !v.Bad() && v.Type == Unknown {
 		v, _ = Cast(v, Interval, Implicit) // which gives a bad value if it fails
 	}
 	if v.Bad() || v.Type != Interval || !isConstant(v.X) || isNull(v.X) {
-		return 0, false
+		return length, false
 	}
-	length := decodeInterval(v.X.Value.Str())
-	const most = 36525 // days
-	ok = length.Months == 0 && max(length.Days, -length.Days, length.Micros/pgtext.Day, -length.Micros/pgtext.Day) <= most
-	return time.Duration(length.Days*pgtext.Day+length.Micros) * time.Microsecond, ok
+	return decodeInterval(v.X.Value.Str()), true
 }
 
 // AsShift recognizes a column plus or minus constant intervals of fixed length, or a column alone.

@@ -17,6 +17,7 @@ import (
 type LocalWindows struct {
 	Zone                string
 	Size, Slide, Offset time.Duration
+	Calendar            bool // see window.Layout
 }
 
 // Start returns the start of the last window that holds a time.
@@ -40,6 +41,12 @@ func (w LocalWindows) Longest() time.Duration {
 // ConsistOf reports whether each of the inner windows that starts in a window of w also ends in it.
 func (w LocalWindows) ConsistOf(inner LocalWindows) bool {
 	size := inner.Size
+	if inner.Calendar && (!w.Calendar || w.Offset != inner.Offset) {
+		return false
+	}
+	if w.Calendar && !inner.Calendar && fullDay%size != 0 { // months have different numbers of days
+		return false
+	}
 	isAligned := w.Size%size == 0 && w.Slide%size == 0 && (w.Offset-inner.Offset)%size == 0
 	survivesChanges := size%fullDay == 0 || time.Hour%size == 0 && inner.Offset == 0
 	return w.Zone == inner.Zone && inner.Slide == size && isAligned && survivesChanges
@@ -47,6 +54,9 @@ func (w LocalWindows) ConsistOf(inner LocalWindows) bool {
 
 func (w LocalWindows) call(f localBound, at *scalar.Expr) *scalar.Expr {
 	nanos := func(d time.Duration) *scalar.Expr { return Constant(Int8, value.IntOf(int64(d))).X }
+	if w.Calendar {
+		return f.ofMonths.node(literal(w.Zone).X, at, nanos(w.Size), nanos(w.Slide), nanos(w.Offset))
+	}
 	if w.Offset == 0 {
 		return f.plain.node(literal(w.Zone).X, at, nanos(w.Size), nanos(w.Slide))
 	}
@@ -64,21 +74,25 @@ func AsLocalBound(e *scalar.Expr) (x *scalar.Expr, w LocalWindows, isEnd, ok boo
 		lengths[i] = time.Duration(arg.Value.Int())
 	}
 	w = LocalWindows{Zone: e.Args[0].Value.Str(), Size: lengths[0], Slide: lengths[1], Offset: lengths[2]}
+	for _, f := range []localBound{localWindowStart, localWindowStarts, localWindowEnd} {
+		w.Calendar = w.Calendar || e.Func == f.ofMonths.scalar
+	}
 	return e.Args[1], w, isEnd, true
 }
 
 // localBound is a function of LocalWindows. Stored plans call its form without an offset.
-type localBound struct{ plain, withOffset *function }
+type localBound struct{ plain, withOffset, ofMonths *function }
 
 func newLocalBound(name, result string, f func(l *window.Layout, nanos int64) value.Value) localBound {
 	return localBound{
-		plain:      helper(name+"(text,timestamptz,int8,int8) "+result, layoutKernel(f)),
-		withOffset: helper(name+"(text,timestamptz,int8,int8,int8) "+result, layoutKernel(f)),
+		plain:      helper(name+"(text,timestamptz,int8,int8) "+result, layoutKernel(false, f)),
+		withOffset: helper(name+"(text,timestamptz,int8,int8,int8) "+result, layoutKernel(false, f)),
+		ofMonths:   helper(name+"_months(text,timestamptz,int8,int8,int8) "+result, layoutKernel(true, f)),
 	}
 }
 
 func (f localBound) isCalledBy(e *scalar.Expr) bool {
-	return e.Func == f.plain.scalar || e.Func == f.withOffset.scalar
+	return e.Func == f.plain.scalar || e.Func == f.withOffset.scalar || e.Func == f.ofMonths.scalar
 }
 
 var (
@@ -99,16 +113,20 @@ var (
 func init() {
 	localWindowStarts.plain.size = unbounded
 	localWindowStarts.withOffset.size = unbounded
+	localWindowStarts.ofMonths.size = unbounded
 }
 
 var errWindowRange = pgerror.New(pgerror.DatetimeFieldOverflow,
 	"a window in a time zone must be within the years 1678 to 2261; for other times, use date_trunc()")
 
+var errMonthsRange = pgerror.New(pgerror.DatetimeFieldOverflow,
+	"a window of months must be within the years 1678 to 2261; for other times, use date_trunc()")
+
 // layoutKernel is a kernel whose arguments are a zone, a time, a size, a slide and perhaps an offset. Only the time
 // varies.
-func layoutKernel(f func(l *window.Layout, nanos int64) value.Value) kernel {
+func layoutKernel(calendar bool, f func(l *window.Layout, nanos int64) value.Value) kernel {
 	return perCall(func(*scalar.Expr) kernel {
-		var l window.Layout
+		l := window.Layout{Calendar: calendar}
 		return fnN(func(args list) (_ value.Value, err error) {
 			if l.Zone == nil {
 				l.Size, l.Slide = args[2].Int(), args[3].Int()
@@ -122,6 +140,9 @@ func layoutKernel(f func(l *window.Layout, nanos int64) value.Value) kernel {
 			const microsecond = int64(time.Microsecond)
 			micros := int64(stampOf(args[1].Instant()))
 			if limit := (math.MaxInt64-l.Size)/microsecond - 2*pgtext.Day; max(micros, -micros) > limit {
+				if calendar {
+					return value.Value{}, errMonthsRange
+				}
 				return value.Value{}, errWindowRange
 			}
 			return f(&l, micros*microsecond), nil

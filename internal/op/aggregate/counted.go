@@ -24,6 +24,7 @@ type countWindows struct {
 	opstate.NoTimers
 	keyedwindow.Output
 	size, every int64
+	first       int64 // see keyedwindow.FirstStart
 	onlyFull    bool
 
 	c       *plan.KeyContext
@@ -67,7 +68,7 @@ func (o *countWindows) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ [
 	o.c = c
 	o.key = key
 	o.had = 0
-	o.next = 0
+	o.next = o.first
 	if old != nil {
 		o.had = r.Varint()
 	}
@@ -137,7 +138,8 @@ func (o *countWindows) renumber(first []byte) (from, to int64) {
 
 // recompute updates the windows that have a row in a range of numbers. near is at or before the row with the number from.
 func (o *countWindows) recompute(near []byte, from, to int64) error {
-	start := max(o.next, (max(from-o.size+1, 0)+o.every-1)/o.every*o.every)
+	earlier := (max(from-o.size+1-o.first, 0) + o.every - 1) / o.every // the windows that end before the range
+	start := max(o.next, o.first+earlier*o.every)
 	at := position{near, from}
 	for e := range o.rows.Before(near) {
 		if at.number <= start {
@@ -169,11 +171,12 @@ type countFrame struct {
 
 // update computes and publishes one window, which is later than the frame.
 func (o *countWindows) update(start int64) error {
-	row, shown := keyedwindow.Row{Kind: keyedwindow.Merged, Start: start, End: start + o.size}, start+1
+	row := keyedwindow.Row{Kind: keyedwindow.Merged, Start: max(start, 0), End: start + o.size}
+	shown := row.Start + 1
 	if o.onlyFull {
 		shown = row.End
 	}
-	if start >= o.has {
+	if row.Start >= o.has {
 		o.c.Output.Delete(o.RowKey(row.Start, row.End, o.key))
 	} else {
 		if err := o.slide(row.Start, row.End); err != nil {

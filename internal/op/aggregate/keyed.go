@@ -45,7 +45,8 @@ func (a Retracting) InstallKeyed(e *plan.Exchange, k Keyed) {
 			size, every := shape.Values()
 			order := opstate.ByValues{}
 			return &countWindows{
-				Output: out, size: size, every: every, onlyFull: k.OnlyFull, group: a.operator(),
+				Output: out, size: size, every: every, first: keyedwindow.FirstStart(size, every, shape.Trailing()),
+				onlyFull: k.OnlyFull, group: a.operator(),
 				rows: opstate.Map{Order: order}, changed: opstate.Marks{Map: opstate.Map{Order: order}},
 			}
 		}

@@ -102,7 +102,9 @@ func (a Persistent) operator(emit plan.Emit) plan.Operator {
 	shape, retention := a.Windows.Shape, int64(a.Windows.Retention)
 	if shape.Kind() == window.OfCount {
 		n, every := shape.Values()
-		return &keyedwindow.Count{Aggregate: a.Aggregate, N: n, Every: every, Retention: retention, Emit: emit}
+		return &keyedwindow.Count{
+			Aggregate: a.Aggregate, N: n, Every: every, Trailing: shape.Trailing(), Retention: retention, Emit: emit,
+		}
 	}
 	late := RejectLate
 	if a.Late != nil {

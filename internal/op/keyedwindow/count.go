@@ -17,7 +17,10 @@ import (
 // its last row. A delta is the cells of one row.
 type Count struct {
 	Aggregate `edit:"-"`
-	N, Every  int64     // 0 < Every <= N
+	N, Every  int64 // 0 < Every <= N
+	// Trailing makes the windows end at the multiples of Every instead. The first ones then have negative starts, which
+	// their rows show as 0.
+	Trailing  bool
 	Retention int64     `edit:"usable"` // nanoseconds of batch time for which the rows of a closed window are kept
 	Emit      plan.Emit `edit:"-"`
 
@@ -94,9 +97,21 @@ func (o *Count) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]byt
 	return o.val, o.seen > 0, nil // also without windows: the numbering continues
 }
 
+// FirstStart returns the row number at which the first count window of a key starts. It is negative for trailing windows.
+func FirstStart(size, every int64, trailing bool) int64 {
+	if trailing {
+		return every - size
+	}
+	return 0
+}
+
 // add adds the cells of one row to all its windows.
 func (o *Count) add(cells []byte) (err error) {
-	if o.seen%o.Every == 0 {
+	first := FirstStart(o.N, o.Every, o.Trailing)
+	for start := first; o.seen == 0 && start < 0; start += o.Every {
+		o.open = append(o.open, counted{start: start})
+	}
+	if (o.seen-first)%o.Every == 0 {
 		o.open = append(o.open, counted{start: o.seen})
 	}
 	o.seen++
@@ -184,7 +199,7 @@ func (o *Count) send(c *plan.KeyContext, kind RowKind, why plan.Emit, start int6
 	if o.Emit&why == 0 {
 		return nil
 	}
-	o.row = appendRow(o.row[:0], Row{Kind: kind, Start: start, End: start + o.N, Cells: cells})
+	o.row = appendRow(o.row[:0], Row{Kind: kind, Start: max(start, 0), End: start + o.N, Cells: cells})
 	return c.Emit(o.row)
 }
 
@@ -265,5 +280,8 @@ func (o *Count) DescribeRetention() (waiting, output string) {
 // Holds implements plan.Holding.
 func (o *Count) Holds(*plan.State) (plan.Holder, bool) {
 	timing := fmt.Sprintf("count %d, every %d", o.N, o.Every)
+	if o.Trailing {
+		timing += ", trailing"
+	}
 	return plan.Holder{Item: "open count window", Timing: timing, IsSensitive: true, IsUntimed: true}, o.Emit.OnlyClosed()
 }

@@ -146,8 +146,9 @@ func sessionKey(dst []byte, start, end int64, key []byte) []byte {
 	return append(value.AppendKeyTime(value.AppendKeyTime(dst, start), end), key...)
 }
 
+// countKey returns the key of a count window's row. A trailing window that starts before the first row has the start 0.
 func countKey(dst []byte, start, end int64, key []byte) []byte {
-	return append(value.AppendKeyInt(value.AppendKeyInt(dst, start), end), key...)
+	return append(value.AppendKeyInt(value.AppendKeyInt(dst, max(start, 0)), end), key...)
 }
 
 // afterBounds removes the window's start and end from a key. A malformed key has no row, so its result is irrelevant.

@@ -168,8 +168,12 @@ func (s *Selection) NewestWindows(ctx context.Context, snap *pebblestate.Snapsho
 	if err != nil {
 		return err
 	}
-	// Half a step of slack covers the days that a time zone makes longer or shorter.
-	back := (float64(n) - 0.5) * float64(cmp.Or(w.Slide, w.Size))
+	step := float64(cmp.Or(w.Slide, w.Size))
+	if w.Calendar {
+		step *= 365.2425 / (12 * 31) // from the longest month to the average one
+	}
+	// Half a step of slack covers the days and months that are longer or shorter.
+	back := (float64(n) - 0.5) * step
 	if back >= math.MaxInt64 {
 		return nil
 	}

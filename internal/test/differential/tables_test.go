@@ -115,19 +115,28 @@ func (p *pipeline) countWindowsOverTable(in relation) {
 		return
 	}
 	t, name, f, size := p.timedTable(in, "_table"), p.name("_windows"), pick(p.r, functions...), 1+p.r.Int64N(3)
-	every, least, emit := 1+p.r.Int64N(size), size, ""
+	every := 1 + p.r.Int64N(size)
+	onlyFull, emit := true, ""
 	if p.r.IntN(2) == 0 {
-		least, emit = 1, "\n        emit: updates"
+		onlyFull, emit = false, "\n        emit: updates"
 	}
-	query := fmt.Sprintf(`SELECT n, g, %s FROM (SELECT *, row_number() OVER (PARTITION BY g ORDER BY t, id) - 1 AS i FROM %s)
-		CROSS JOIN ints ON n BETWEEN max(i - %d + 1, 0) AND i WHERE n %% %d = 0 GROUP BY n, g HAVING count(*) >= %d`,
-		f.sql, t.current(), size, every, least)
-	windows := engine.WindowsBy(func(r row) time.Time { return time.Unix(r.ID, 0) }, window.SlidingCount(size, every))
+	shape, firstEnd := window.SlidingCount(size, every), size
+	trailing := p.r.IntN(2) == 0
+	if trailing {
+		shape, firstEnd = window.TrailingCount(size, every), every
+	}
+	query := fmt.Sprintf(`SELECT n, g, %[1]s FROM (SELECT *, row_number() OVER (PARTITION BY g ORDER BY t, id) - 1 AS i FROM %[2]s)
+		CROSS JOIN ints ON n BETWEEN max(i + 1, %[3]d) AND i + %[4]d WHERE (n - %[3]d) %% %[5]d = 0
+		GROUP BY n, g HAVING NOT %[6]t OR count(*) = min(n, %[4]d)`, f.sql, t.current(), firstEnd, size, every, onlyFull)
+	windows := engine.WindowsBy(func(r row) time.Time { return time.Unix(r.ID, 0) }, shape)
 	state := engine.AggregateWindows(engine.GroupRows(t.rows(), byG.of), name, windows, f.measure("x"), engine.Count[row]("y"))
-	full := engine.FromState[pair](state).Filter(func(r engine.Result[*int64, pair]) bool { return *r.Value.Y >= least })
-	rows := engine.MapRows(full, func(r engine.Result[*int64, pair]) row { return row{r.Window.First, r.Key, r.Value.X} })
-	p.stream(name, t.name, fmt.Sprintf("window: {count: %d, every: %d}", size, every), "group_by: [g]", fmt.Sprintf("aggregate: {x: %q}%s", f.yaml, emit))
-	p.add(in.updating(), rows, ownColumns+query, name, "set: {v: x, id: window_start}", keep)
+	shown := engine.FromState[pair](state).Filter(func(r engine.Result[*int64, pair]) bool {
+		return !onlyFull || *r.Value.Y == r.Window.Limit-r.Window.First
+	})
+	rows := engine.MapRows(shown, func(r engine.Result[*int64, pair]) row { return row{r.Window.Limit, r.Key, r.Value.X} })
+	p.stream(name, t.name, fmt.Sprintf("window: {count: %d, every: %d, trailing: %t}", size, every, trailing),
+		"group_by: [g]", fmt.Sprintf("aggregate: {x: %q}%s", f.yaml, emit))
+	p.add(in.updating(), rows, ownColumns+query, name, "set: {v: x, id: window_end}", keep)
 }
 
 // overOverTable adds an OVER window in event time. Rows with the same time are in the order of their ids.

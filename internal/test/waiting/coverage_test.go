@@ -34,6 +34,7 @@ var undrawn = map[string]string{
 	"keyed windows: ByBatch":      "sql",
 	"keyed windows: Every":        "sql",
 	"keyed windows: N":            "sql",
+	"keyed windows: Trailing":     "sql",
 	"state.Window: ByBatch":       "sql",
 	"topn: IgnoresRanks":          "go sql",
 	"topn: Offset":                "sql",

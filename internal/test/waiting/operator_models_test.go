@@ -103,6 +103,28 @@ func (s settings) windowStart(at int) int {
 	return at - ((at-offset)%slide+slide)%slide
 }
 
+// windowsOf returns the end of each window that holds a time, by its start.
+func (s settings) windowsOf(at int) map[int]int {
+	ends := map[int]int{}
+	if !s.InMonths {
+		for start := s.windowStart(at); start+s.Size > at; start -= cmp.Or(s.Slide, s.Size) {
+			ends[start] = start + s.Size
+		}
+		return ends
+	}
+	size, slide, offset := s.months()
+	if s.Zone == india {
+		offset -= indiaOffset
+	}
+	boundary := func(month int) int { return event{At: origin.AddDate(0, month, 0)}.minute() + offset }
+	for month := 0; month >= -size; month -= cmp.Or(slide, size) { // a window of each size starts in the month of origin
+		if boundary(month) <= at && at < boundary(month+size) {
+			ends[boundary(month)] = boundary(month + size)
+		}
+	}
+	return ends
+}
+
 // matchable returns the first and the last time of a row that can match one of a side.
 func (s settings) matchable(side, at int) (first, last int) {
 	switch {
@@ -282,8 +304,8 @@ func (s settings) join(stored [2][]event) (results []pair) {
 
 func windowModel(rounds []round) (all []outcome) {
 	type window struct {
-		key   string
-		start int
+		key        string
+		start, end int
 	}
 	open := map[window][]event{}
 	for n, r := range rounds {
@@ -291,13 +313,13 @@ func windowModel(rounds []round) (all []outcome) {
 			return nil
 		}
 		for _, e := range r.invoices() {
-			for start := r.windowStart(e.minute()); start+r.Size > e.minute(); start -= cmp.Or(r.Slide, r.Size) {
-				w := window{e.Key, start}
+			for start, end := range r.windowsOf(e.minute()) {
+				w := window{e.Key, start, end}
 				open[w] = append(open[w], e)
 			}
 		}
 		for w, events := range open {
-			if w.start+r.Size <= r.until {
+			if w.end <= r.until {
 				all = append(all, closedWindow(n, events, &w.start))
 				delete(open, w)
 			} else {
@@ -339,8 +361,13 @@ func countModel(rounds []round) (all []outcome) {
 	for n, r := range rounds {
 		for _, e := range r.invoices() {
 			seen[e.Key] = append(seen[e.Key], e)
-			if start := len(seen[e.Key]) - r.Size; start >= 0 && start%cmp.Or(r.Slide, r.Size) == 0 {
-				all = append(all, closedWindow(n, seen[e.Key][start:], nil))
+			start := len(seen[e.Key]) - r.Size
+			closes := start >= 0 && start%cmp.Or(r.Slide, r.Size) == 0
+			if r.Trailing {
+				closes = len(seen[e.Key])%r.Slide == 0
+			}
+			if closes {
+				all = append(all, closedWindow(n, seen[e.Key][max(start, 0):], nil))
 			}
 		}
 	}

@@ -140,15 +140,23 @@ func windowsInGo(s settings) declaration {
 	if s.Slide > 0 {
 		w = window.Sliding(minutes(s.Size), minutes(s.Slide))
 	}
-	if s.Zone != "" {
-		w = w.Zone(s.Zone)
+	w = w.Offset(minutes(s.Offset))
+	if size, slide, offset := s.months(); s.InMonths {
+		w = window.Months(size)
+		if slide > 0 {
+			w = window.SlidingMonths(size, slide)
+		}
+		w = w.Offset(minutes(offset))
 	}
-	return s.closedSums(w.Offset(minutes(s.Offset)))
+	return s.closedSums(w.Zone(s.Zone))
 }
 
 func sessionsInGo(s settings) declaration { return s.closedSums(window.Session(minutes(s.Size))) }
 
 func countsInGo(s settings) declaration {
+	if s.Trailing {
+		return s.closedSums(window.TrailingCount(int64(s.Size), int64(s.Slide)))
+	}
 	if s.Slide > 0 {
 		return s.closedSums(window.SlidingCount(int64(s.Size), int64(s.Slide)))
 	}

@@ -86,6 +86,11 @@ func (s settings) sumsInSQL(from string) sqlText {
 }
 
 func windowsInSQL(s settings) sqlText {
+	if size, slide, offset := s.months(); s.InMonths {
+		function := cmp.Or(optional("hop(at, interval '%d months'", slide), "tumble(at")
+		options := interval(offset) + optional(", '%s'", s.Zone)
+		return s.sumsInSQL(fmt.Sprintf("invoices, %s, interval '%d months', %s)", function, size, options))
+	}
 	function := "tumble(at, "
 	if s.Slide > 0 {
 		function = "hop(at, " + interval(s.Slide) + ", "

@@ -16,6 +16,8 @@ type settings struct {
 	Size, Slide    int    // of a window or an interval; for other operators, see their models
 	Offset         int
 	Zone           string
+	InMonths       bool // time windows are calendar months: see settings.months
+	Trailing       bool // of count windows
 	TTL, Retention int
 	ByBatch        bool
 	NullsDistinct  bool
@@ -86,6 +88,16 @@ const (
 	indiaOffset = 330
 )
 
+// months returns the size and the slide of calendar windows, and the offset in minutes with which one of them ends soon
+// after the edit of a trial.
+func (s settings) months() (size, slide, offset int) {
+	offset = roundsBefore*roundMinutes + 70 + s.Offset
+	if s.Zone == india {
+		offset += indiaOffset
+	}
+	return s.Size / 20, s.Slide / 20, offset
+}
+
 var (
 	noOperator = &operator{
 		name:  "none",
@@ -134,6 +146,7 @@ var (
 				return settings{Size: century, ByBatch: true, Retention: oneOf(r, 600, 6000)}
 			}
 			s := settings{Size: oneOf(r, 60, 120, 240), Slide: oneOf(r, 0, 0, 20, 40), Retention: oneOf(r, 600, 6000)}
+			s.InMonths = r.IntN(3) == 0
 			if rarely(r) {
 				s.Zone = india
 			} else {
@@ -155,7 +168,9 @@ var (
 	countWindows = &operator{
 		name: "count windows",
 		draw: func(r *rand.Rand) settings {
-			return settings{Size: oneOf(r, 3, 4, 7), Slide: oneOf(r, 0, 0, 2), Retention: oneOf(r, 600, 6000)}
+			s := settings{Size: oneOf(r, 3, 4, 7), Slide: oneOf(r, 0, 2), Retention: oneOf(r, 600, 6000)}
+			s.Trailing = s.Slide > 0 && toss(r)
+			return s
 		},
 		usable: []string{"Retention"},
 		model:  countModel, inGo: countsInGo, inYAML: countsInYAML,

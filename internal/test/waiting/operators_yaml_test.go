@@ -86,6 +86,10 @@ func (s settings) sumsInYAML(shape string) yamlText {
 }
 
 func windowsInYAML(s settings) yamlText {
+	if size, slide, offset := s.months(); s.InMonths {
+		shape := fmt.Sprintf("months: %d, offset: %dm", size, offset)
+		return s.sumsInYAML(shape + optional(", every: %d", slide) + optional(", zone: %s", s.Zone))
+	}
 	shape := fmt.Sprintf("tumbling: %dm", s.Size)
 	if s.Slide > 0 {
 		shape = fmt.Sprintf("sliding: %dm, every: %dm", s.Size, s.Slide)
@@ -96,7 +100,7 @@ func windowsInYAML(s settings) yamlText {
 func sessionsInYAML(s settings) yamlText { return s.sumsInYAML(fmt.Sprintf("session: %dm", s.Size)) }
 
 func countsInYAML(s settings) yamlText {
-	return s.sumsInYAML(fmt.Sprint("count: ", s.Size, optional(", every: %d", s.Slide)))
+	return s.sumsInYAML(fmt.Sprint("count: ", s.Size, optional(", every: %d", s.Slide), when(s.Trailing, ", trailing: true")))
 }
 
 func dedupInYAML(s settings) yamlText {

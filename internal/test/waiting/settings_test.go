@@ -115,6 +115,7 @@ func TestAcceptCoversOnlyUsableSettingsInGo(t *testing.T) {
 		"window of a join":   {inWindows(time.Hour), inWindows(2 * time.Hour), false},
 		"gap":                {windows(window.Session(time.Hour)), windows(window.Session(2 * time.Hour)), false},
 		"count":              {windows(window.Count(5)), windows(window.Count(3)), false},
+		"trailing":           {windows(window.SlidingCount(5, 2)), windows(window.TrailingCount(5, 2)), false},
 		"ttl of a dedup":     {dedup(engine.TTL(time.Hour)), dedup(engine.TTLByBatch(time.Minute)), true},
 		"last to first":      {last, dedup(), false},
 		"ttl":                {ttl(time.Hour), ttl(2 * time.Hour), true},

@@ -434,18 +434,35 @@ func (s *scope) timeWindows(call *ast.FuncCall, name string) []column {
 			"write %s", usage)
 		return nil
 	}
-	t, w := s.instant(call.Args[0], name), algebra.Windows{Slide: s.length(call.Args[1], name)}
-	w.Size = w.Slide
+	t := s.instant(call.Args[0], name)
+	slide := s.windowLength(call.Args[1], name)
+	size := slide
 	if name == "hop" {
-		w.Size = s.length(call.Args[2], name)
+		size = s.windowLength(call.Args[2], name)
 	}
-	if t.Bad() || w.Size == 0 || w.Slide == 0 {
+	if t.Bad() || size == (windowLength{}) || slide == (windowLength{}) {
 		return nil
+	}
+	shape := window.Sliding(size.fixed, slide.fixed)
+	isCalendar := size.months > 0 && slide.months > 0
+	switch {
+	case isCalendar:
+		shape = window.SlidingMonths(size.months, slide.months)
+	case size.months == 0 && slide.months == 0:
+	case s.Parameters.Deferred():
+		shape = window.Sliding(time.Second, time.Second)
+	default:
+		s.Errorf(pgerror.InvalidParameterValue, at, "as in hop(at, interval '1 month', interval '1 year')",
+			"the slide and the size of hop() must both be months, or neither")
+		return nil
+	}
+	w := algebra.Windows{
+		Size: time.Duration(shape.Size()), Slide: time.Duration(shape.Slide()), Zone: shape.ZoneName(), Calendar: isCalendar,
 	}
 	if !s.alignWindows(&w, call.Args[want:], t, name) {
 		return nil
 	}
-	if err := window.Sliding(w.Size, w.Slide).Zone(w.Zone).Validate(); err != nil && !s.Parameters.Deferred() {
+	if err := shape.Offset(w.Offset).Zone(w.Zone).Validate(); err != nil && !s.Parameters.Deferred() {
 		s.Errorf(pgerror.InvalidParameterValue, at, "write "+usage, "%v", err)
 		return nil
 	}
@@ -478,6 +495,8 @@ func (s *scope) alignWindows(w *algebra.Windows, args []*ast.Node, t sqlfunc.Val
 			s.Errorf(pgerror.InvalidParameterValue, at, "as in interval '4 days', before the time zone",
 				"the offset of %s() must be a constant interval without months", function)
 			return false
+		case w.Calendar:
+			w.Offset = offset
 		default:
 			w.Offset = sqlfunc.Grid{Stride: w.Slide}.Shifted(offset).Offset
 		}
@@ -520,20 +539,38 @@ func (s *scope) instant(n *ast.Node, function string) sqlfunc.Value {
 	}
 }
 
-// length binds the length of windows. It returns 0 after a mistake.
+// length binds the gap of sessions. It returns 0 after a mistake.
 func (s *scope) length(n *ast.Node, function string) time.Duration {
+	length := s.windowLength(n, function)
+	if length.months > 0 {
+		s.Errorf(pgerror.InvalidParameterValue, s.offset(n), "as in interval '30 days'",
+			"%s() needs an interval without months", function)
+	}
+	return length.fixed
+}
+
+// windowLength is the size or the slide of windows. One of its fields is set.
+type windowLength struct {
+	fixed  time.Duration
+	months int
+}
+
+// windowLength binds the size or the slide of windows. It returns the zero value after a mistake.
+func (s *scope) windowLength(n *ast.Node, function string) windowLength {
 	v := s.Cast(s.Bind(n, s), sqlfunc.Interval, sqlfunc.Implicit, s.offset(n))
 	if v.Bad() {
-		return 0
+		return windowLength{}
 	}
 	if s.Parameters.Defers(v) {
-		return time.Second
+		return windowLength{fixed: time.Second}
 	}
-	d, ok := sqlfunc.Duration(v)
-	if !ok || d <= 0 {
-		s.Errorf(pgerror.InvalidParameterValue, s.offset(n), "for months or years, group by date_trunc()",
-			"%s() needs a constant interval above 0, without months", function)
-		return 0
+	if months, ok := sqlfunc.Months(v); ok && months > 0 {
+		return windowLength{months: months}
 	}
-	return d
+	if d, ok := sqlfunc.Duration(v); ok && d > 0 {
+		return windowLength{fixed: d}
+	}
+	s.Errorf(pgerror.InvalidParameterValue, s.offset(n), "as in interval '1 hour'",
+		"%s() needs a constant interval above 0, which does not mix months with other units", function)
+	return windowLength{}
 }

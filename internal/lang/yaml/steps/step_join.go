@@ -88,7 +88,7 @@ func joinWindowField() *setting.Field {
 	f.Example = "window: {tumbling: 1h}"
 	f.Doc = "Like `within`, but matches rows in the same event time window."
 	f.Fields = slices.DeleteFunc(f.Fields, func(f *setting.Field) bool {
-		return f.Name != "tumbling" && f.Name != "offset" && f.Name != "zone"
+		return f.Name != "tumbling" && f.Name != "months" && f.Name != "offset" && f.Name != "zone"
 	})
 	return f
 }

@@ -34,6 +34,10 @@ func windowField() *setting.Field {
 				Doc: "Windows of this length, starting at intervals of `every`.",
 			},
 			{
+				Name: "months", Kind: setting.Int, Operator: true, Min: 1, Example: "months: 1",
+				Doc: "Windows of N calendar months, counted from January 1970, so that 3 gives quarters and 12 years.",
+			},
+			{
 				Name: "session", Kind: setting.Duration, Operator: true, Min: 1, Example: "session: 30m",
 				Doc: "The session gap: a group's rows less than this far apart share a window. It spans from the " +
 					"first row to the last row plus the gap.",
@@ -44,7 +48,12 @@ func windowField() *setting.Field {
 			},
 			{
 				Name: "every", Kind: setting.String, Default: "none", Example: "every: 5m",
-				Doc: "The slide: a duration for `sliding`, a number of rows for `count`.",
+				Doc: "The slide: a duration for `sliding`, and a number for `months` and `count`.",
+			},
+			{
+				Name: "trailing", Kind: setting.Bool, Default: "false",
+				Doc: "A `count` window ends after `every` rows and holds the last N, as in Trident. The first windows " +
+					"hold fewer.",
 			},
 			{
 				Name: "offset", Kind: setting.Duration, Default: "0s",
@@ -88,7 +97,7 @@ type windowStep struct {
 func (s *windowStep) definition() string {
 	op, arg := s.n.Operator()
 	text := "window " + op + " "
-	if op == "count" {
+	if op == "count" || op == "months" {
 		text += strconv.FormatInt(arg.Int, 10)
 	} else {
 		text += arg.Duration.String()
@@ -99,6 +108,9 @@ func (s *windowStep) definition() string {
 		} else {
 			text += " every " + n.Text
 		}
+	}
+	if s.isTrailing() {
+		text += " trailing"
 	}
 	if n := s.n.Get("offset"); n != nil {
 		text += " offset " + n.Duration.String()
@@ -131,6 +143,11 @@ func (s *windowStep) hidesOpen() bool {
 	return n != nil && n.Bool
 }
 
+func (s *windowStep) isTrailing() bool {
+	n := s.n.Get("trailing")
+	return n != nil && n.Bool
+}
+
 func (s *windowStep) check(c *typeChecker, p *path) {
 	p.window = nil
 	shape, ok := s.shape(c.Reporter)
@@ -153,6 +170,10 @@ func (s *windowStep) shape(r *diag.Reporter) (shape window.Windows, ok bool) {
 	op, arg := s.n.Operator()
 	switch every := s.n.Get("every"); {
 	case op == "":
+	case s.isTrailing() && (op != "count" || every == nil):
+		r.Add(s.n.Get("trailing").KeyAt, "as in {count: 5, every: 2, trailing: true}", "trailing needs count and every")
+	case op == "months":
+		return monthsOf(r, arg, every)
 	case op == "sliding" && every == nil:
 		r.Add(arg.KeyAt, "as in {sliding: 1h, every: 5m}", "sliding needs every")
 	case op == "sliding":
@@ -174,15 +195,37 @@ func (s *windowStep) shape(r *diag.Reporter) (shape window.Windows, ok bool) {
 			r.Add(every.At, "", "every must be a number of rows from 1 to %d, the window size", arg.Int)
 			break
 		}
+		if s.isTrailing() {
+			return window.TrailingCount(arg.Int, n), true
+		}
 		return window.SlidingCount(arg.Int, n), true
 	case every != nil:
-		r.Add(every.KeyAt, "every is for sliding and count", "%s windows follow each other", op)
+		r.Add(every.KeyAt, "every is for sliding, months and count", "%s windows follow each other", op)
 	case op == "session":
 		return window.Session(arg.Duration), true
 	default:
 		return window.Tumbling(arg.Duration), true
 	}
 	return shape, false
+}
+
+// monthsOf reads windows of calendar months. every may be nil. ok is false if a problem has been reported.
+func monthsOf(r *diag.Reporter, months, every *setting.Node) (shape window.Windows, ok bool) {
+	shape = window.Months(int(months.Int))
+	if err := shape.Validate(); err != nil {
+		r.Add(months.At, "", "%v", err)
+		return shape, false
+	}
+	if every == nil {
+		return shape, true
+	}
+	slide, err := strconv.Atoi(every.Text)
+	shape = window.SlidingMonths(int(months.Int), slide)
+	if err != nil || shape.Validate() != nil {
+		r.Add(every.At, "", "every must be a number of months from 1 to %d, the window size", months.Int)
+		return shape, false
+	}
+	return shape, true
 }
 
 // applyOptions applies the settings by, offset and zone. ok is false if a problem has been reported.
@@ -207,7 +250,9 @@ func (s *windowStep) applyOptions(r *diag.Reporter, shape window.Windows) (_ win
 		shape = shape.Offset(offset.Duration)
 		if shape.Validate() != nil {
 			limit := "the window, " + s.n.Get("tumbling").Str()
-			if shape.Slide() != 0 {
+			if s.n.Get("months") != nil {
+				limit = "the shortest month, 28d"
+			} else if shape.Slide() != 0 {
 				limit = "every, " + s.n.Get("every").Text
 			}
 			r.Add(offset.At, "", "the offset %s must be less than %s", offset.Text, limit)

@@ -13,7 +13,7 @@ import (
 const (
 	start = 1_700_000_040 // in seconds, like all times of records
 	// end is the time of the records that close a partition. It releases everything that waits for the watermark.
-	end  = start + 100_000
+	end  = start + 400*24*60*60
 	keys = 3
 )
 

@@ -275,6 +275,9 @@ func (c *sqlChain) over() (bounded, plain string) {
 
 // windows returns a function that gives each row its windows, and the plain subquery that does the same.
 func (c *sqlChain) windows() (bounded, plain string) {
+	if c.sometimes(4, "months") {
+		return c.months()
+	}
 	slide := pick(c.r, 4, 6, 12)
 	size := slide * pick(c.r, 1, 1, 2, 8)
 	call := fmt.Sprintf("tumble(at, interval '%ds'", size)
@@ -290,6 +293,18 @@ func (c *sqlChain) windows() (bounded, plain string) {
 		"FROM generate_series(date_bin('%[1]ds', at, to_timestamp(%[3]d)), at - interval '%[2]ds', '-%[1]ds') s "+
 		"WHERE at < s + interval '%[2]ds') w", slide, size, offset)
 	return call + ")", windows
+}
+
+// months is windows for calendar months.
+func (c *sqlChain) months() (bounded, plain string) {
+	size := pick(c.r, 1, 2)
+	offset := fmt.Sprintf("interval '%gs'", monthOffset.Seconds())
+	call := fmt.Sprintf("hop(at, interval '1 month', interval '%d months', %s, '%s')", size, offset, monthZone)
+	windows := fmt.Sprintf("LATERAL (SELECT (s + %[1]s) AT TIME ZONE '%[2]s' AS window_start, "+
+		"(s + interval '%[3]d months' + %[1]s) AT TIME ZONE '%[2]s' AS window_end FROM generate_series(0, %[3]d - 1) back, "+
+		"LATERAL (SELECT date_trunc('month', (at AT TIME ZONE '%[2]s') - %[1]s) - back * interval '1 month' AS s) m) w",
+		offset, monthZone, size)
+	return call, windows
 }
 
 func (c *sqlChain) window() (bounded, plain string) {

@@ -82,7 +82,7 @@ func (c *chain) window(s stream) stream {
 		retention = time.Second
 	}
 	options := []engine.WindowOption{engine.Retention(retention)}
-	if (shape.Kind() == window.OfSession || shape.Slide() != 0) && c.sometimes(2, "hidden open windows") {
+	if (shape.Kind() == window.OfSession || shape.Slide() != 0 && shape.ZoneName() == "") && c.sometimes(2, "hidden open windows") {
 		settings += ", hide_open: true"
 		options = append(options, engine.HideOpenWindows())
 	}
@@ -113,7 +113,9 @@ type span struct {
 func (c *chain) windowShape() (shape window.Windows, settings string, split func([]row) []span) {
 	const length = 4 * time.Second
 	slide := length
-	switch c.oneOf("window", "tumbling", "sliding", "session") {
+	switch c.oneOf("window", "tumbling", "sliding", "session", "months") {
+	case "months":
+		return c.monthsShape()
 	case "session":
 		split = func(rows []row) []span { return sessions(rows, length) }
 		return window.Session(length), fmt.Sprint("session: ", length), split
@@ -134,6 +136,43 @@ func (c *chain) windowShape() (shape window.Windows, settings string, split func
 	return shape, settings, func(rows []row) []span { return fixedWindows(rows, length, slide, offset) }
 }
 
+// monthZone is the zone of calendar windows. monthOffset puts one of their boundaries shortly after the first records.
+const (
+	monthZone   = "Europe/Paris"
+	monthOffset = 13*24*time.Hour + 23*time.Hour + 14*time.Minute + 20*time.Second
+)
+
+// monthsShape is windowShape for calendar months.
+func (c *chain) monthsShape() (shape window.Windows, settings string, split func([]row) []span) {
+	size := pick(c.r, 1, 2)
+	shape = window.Months(size)
+	settings = fmt.Sprintf("months: %d, offset: %s, zone: %s", size, monthOffset, monthZone)
+	slide := pick(c.r, 1, size)
+	if slide < size {
+		shape = window.SlidingMonths(size, slide)
+		settings += fmt.Sprint(", every: ", slide)
+	}
+	zone := must(time.LoadLocation(monthZone))
+	boundary := func(month int) time.Time {
+		return time.Date(2023, time.January+time.Month(month), 14, 23, 14, 20, 0, zone)
+	}
+	return shape.Offset(monthOffset).Zone(monthZone), settings, func(rows []row) (all []span) {
+		for month := 0; month < 24; month += slide {
+			all = appendSpan(all, rows, boundary(month), boundary(month+size))
+		}
+		return all
+	}
+}
+
+// appendSpan appends the window between two times, unless it has none of the rows.
+func appendSpan(all []span, rows []row, from, to time.Time) []span {
+	rows = slices.DeleteFunc(slices.Clone(rows), func(r row) bool { return r.at.Before(from) || !r.at.Before(to) })
+	if len(rows) == 0 {
+		return all
+	}
+	return append(all, span{end: to, rows: rows})
+}
+
 func sessions(rows []row, gap time.Duration) (all []span) {
 	for _, r := range rows {
 		if len(all) == 0 || !r.at.Before(all[len(all)-1].end) {
@@ -148,12 +187,13 @@ func sessions(rows []row, gap time.Duration) (all []span) {
 
 // fixedWindows relies on the slide dividing a minute, because Truncate does not count from 1970.
 func fixedWindows(rows []row, length, slide, offset time.Duration) (all []span) {
-	from := rows[0].at.Add(-length - slide).Truncate(slide).Add(offset)
-	for ; !from.After(rows[len(rows)-1].at); from = from.Add(slide) {
-		w := span{end: from.Add(length)}
-		w.rows = slices.DeleteFunc(slices.Clone(rows), func(r row) bool { return r.at.Before(from) || !r.at.Before(w.end) })
-		if len(w.rows) > 0 {
-			all = append(all, w)
+	var from time.Time
+	for _, r := range rows {
+		if earliest := r.at.Add(-length - slide).Truncate(slide).Add(offset); earliest.After(from) {
+			from = earliest
+		}
+		for ; !from.After(r.at); from = from.Add(slide) {
+			all = appendSpan(all, rows, from, from.Add(length))
 		}
 	}
 	return all
@@ -161,19 +201,27 @@ func fixedWindows(rows []row, length, slide, offset time.Duration) (all []span) 
 
 // checkCountWindows checks the sums of the full windows. They have no event time, so no operator follows them.
 func (c *chain) checkCountWindows(s stream) {
-	const size = 2
-	every := pick(c.r, 1, size)
-	name := c.declare(s.name, fmt.Sprintf("window: {count: %d, every: %d}", size, every),
+	size := pick(c.r, 2, 3)
+	every := 1 + c.r.IntN(size)
+	shape := window.SlidingCount(int64(size), int64(every))
+	firstEnd := size
+	trailing := c.r.IntN(2) == 0
+	if trailing {
+		shape = window.TrailingCount(int64(size), int64(every))
+		firstEnd = every
+	}
+	name := c.declare(s.name, fmt.Sprintf("window: {count: %d, every: %d, trailing: %t}", size, every, trailing),
 		"group_by: [lane, k]", "aggregate: {x: sum(v)}")
 	out := stream{name: c.declare(name, fmt.Sprintf("set: {v: x %% %d}", modulus))}
-	byWindow := engine.GroupByWindow(s.events, window.SlidingCount(size, int64(every)), laneKey, "id")
+	byWindow := engine.GroupByWindow(s.events, shape, laneKey, "id")
 	sums := engine.Aggregate(byWindow, name, agg.SumOf("v", valueOf))
 	out.events = engine.Map(engine.Closed[int64](sums), func(w engine.Result[int64, int64]) event {
 		return event{w.Key / keys, w.Key % keys, w.Value % modulus}
 	})
 	for _, rows := range groups(s.rows, laneKey) {
-		for i := 0; i+size <= len(rows); i += every {
-			out.rows = append(out.rows, row{event: event{rows[i].Lane, rows[i].K, sumOf(rows[i:i+size]) % modulus}})
+		for to := firstEnd; to <= len(rows); to += every {
+			sum := sumOf(rows[max(to-size, 0):to])
+			out.rows = append(out.rows, row{event: event{rows[0].Lane, rows[0].K, sum % modulus}})
 		}
 	}
 	c.checkRows(out)
