@@ -57,22 +57,20 @@ func (l Loss) severity() int {
 	return 1
 }
 
-// Advice returns the remedy that lists some offers, each with what it does and loses. applied names the migration that
-// the pipeline declares, if the store has applied it. upgrades says that the release has changed.
+// Advice returns the remedy that explains the first offer, and gives each other one a line. applied names the migration
+// that the pipeline declares, if the store has applied it. upgrades says that the release has changed.
 func Advice(offers []Offer, applied string, upgrades bool) phrase.Phrase {
 	return phrase.Func(func(s phrase.Speller) string {
 		lines := []string{"Undo the change, or stop the pipeline and do one of these:"}
 		if upgrades {
 			lines[0] = "The store is unchanged. Go back to the previous release, or do one of these:"
 		}
-		for _, o := range offers {
-			for i, line := range o.lines(s) {
-				indent := "      "
-				if i == 0 {
-					indent = "  "
-				}
-				lines = append(lines, indent+line)
-			}
+		lines = append(lines, "  "+offers[0].action(s))
+		for _, line := range offers[0].effects(s) {
+			lines = append(lines, "      "+line)
+		}
+		for _, o := range offers[1:] {
+			lines = append(lines, "  or "+o.action(s)+": "+o.summary())
 		}
 		if slices.ContainsFunc(offers, func(o Offer) bool { return o.Declaration != "" }) && applied != "" {
 			lines = append(lines, "Declare it in place of the migration "+applied+", which has been applied.")
@@ -85,17 +83,33 @@ func Advice(offers []Offer, applied string, upgrades bool) phrase.Phrase {
 // maxChangesShown limits the changes that the text of an offer lists. Its losses are all listed.
 const maxChangesShown = 5
 
-// lines returns what the user has to do to take an offer, followed by its effects.
-func (o Offer) lines(s phrase.Speller) []string {
-	lines := []string{cmdline.Migrate.With(FlagsOf(&o.migration)...).Run().Spell(s)}
+// action says what the user has to do to take an offer.
+func (o Offer) action(s phrase.Speller) string {
 	if o.Args == nil {
-		lines[0] = "declare `" + o.Declaration + "`; Old is a copy of the type as it was"
+		return "declare `" + o.Declaration + "`; Old is a copy of the type as it was"
 	}
-	changes := o.Changes()
-	if more := len(changes) - maxChangesShown; more > 1 {
-		changes = append(changes[:maxChangesShown], fmt.Sprintf("and %d more changes", more))
+	return cmdline.Migrate.With(FlagsOf(&o.migration)...).Run().Spell(s)
+}
+
+// summary says in a line what an offer loses.
+func (o Offer) summary() string {
+	clauses := lossLines(o.Losses, "", maxNamesShown)
+	if clauses == nil {
+		clauses = []string{"nothing is lost"}
 	}
-	lines = slices.Concat(lines, changes, o.lossLines())
+	if o.keepsCounts {
+		clauses = append(clauses, "earlier input stays counted as it was")
+	}
+	return strings.Join(slices.Concat(clauses, o.lines(o.sinks, maxNamesShown), o.Warnings), "; ")
+}
+
+// effects describes an offer in full.
+func (o Offer) effects(s phrase.Speller) []string {
+	lines := o.lines(o.changes(), maxNamesShown)
+	if more := len(lines) - maxChangesShown; more > 1 {
+		lines = append(lines[:maxChangesShown], fmt.Sprintf("and %d more changes", more))
+	}
+	lines = append(lines, o.consequences(maxNamesShown)...)
 	for _, text := range o.Warnings {
 		lines = append(lines, "warning: "+text)
 	}

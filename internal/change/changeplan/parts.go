@@ -19,8 +19,11 @@ func (a *assessor) parts() []Part {
 		}
 	}
 	for _, d := range a.words.Differences(a.Resolution.Open) {
-		list.add(undecidedPart(&d))
+		part := undecidedPart(&d)
+		list.add(part)
+		a.plan.open.add(part.Subject, Undecided, d.Text())
 	}
+	a.plan.keepsCounts = len(a.Resolution.Accepted()) > 0
 	for _, d := range plandiff.CompareFlows(*a.Was, *a.Is) {
 		kind, name := d.Flow.Subject()
 		isImplied := a.InSQL && kind != plandiff.Sink && kind != "index"

@@ -26,6 +26,10 @@ type Plan struct {
 	// only if their input is gone, which it may be later.
 	Discards []string `json:"-"`
 
+	open        statements // the differences that need a decision
+	sinks       statements
+	keepsCounts bool // some states keep rows that the new pipeline would not have counted
+
 	roles    plan.Roles
 	assessed map[string]bool // the states whose stored rows the change may delete or replace
 }

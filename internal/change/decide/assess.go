@@ -2,9 +2,7 @@ package decide
 
 import (
 	"cmp"
-	"errors"
 	"slices"
-	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/relname"
@@ -37,10 +35,8 @@ func (d *Decision) assess(f *Facts) error {
 	if a.err != nil {
 		return a.err
 	}
-	if len(d.Open) > 0 {
-		d.Refusal = c.Incompatible(d.Open)
-	} else if undecided := d.Plan.Undecided(); len(undecided) > 0 {
-		d.Refusal = c.Refusal(lossError(undecided))
+	if cause := d.Plan.Obstacle(); cause != nil {
+		d.Refusal = c.Refusal(cause)
 	}
 	return d.checkAcceptedNames()
 }
@@ -59,18 +55,6 @@ func (d *Decision) AssessOtherTimers(f *Facts, updater string) error {
 	}
 	again.advise(f, d.Change.Plan)
 	return cmdline.UsageError(again.Refusal)
-}
-
-// lossError returns the cause of the refusal for some losses.
-func lossError(losses []changeplan.Loss) error {
-	lines := []string{"the change would lose results:"}
-	for _, l := range losses {
-		if l.What == changeplan.History || l.What == changeplan.Unreproduced {
-			lines[0] = "the change needs earlier input, which cannot be replayed as it was:"
-		}
-		lines = append(lines, l.String())
-	}
-	return errors.New(strings.Join(lines, "\n  "))
 }
 
 // checkAcceptedNames refuses a name in Request.AcceptLoss that the pipeline does not have.

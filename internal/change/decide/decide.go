@@ -60,8 +60,6 @@ type Decision struct {
 	fetched []string
 	// missing has the decisions that would end a refusal which no difference or loss explains.
 	missing plan.Migration
-	// requested is set in the decision about an offer, and has its decisions.
-	requested plan.Migration
 }
 
 // Change decides the change from the store's pipeline to p. An error means that the request is invalid, or that a fact
@@ -170,6 +168,7 @@ func (d *Decision) complete(f *Facts) (err error) {
 		d.warnOfDeletedKeys(deletions)
 	}
 	d.resendFilled()
+	d.describeSinks()
 	if err := c.MigrateFailures(f.Facts, d.Resolution, d.decisions); err != nil {
 		return err
 	}

@@ -34,10 +34,22 @@ func (d *Decision) checkArrivals(f *Facts) error {
 			d.Warn("earlier records find only what had been read of table %s at their time, which may not be all of it", table)
 		default:
 			d.Refusal = d.lateTableError(table, arrival)
+			d.missing.FromInput = arrival != replay.Unread
+			if arrival == replay.Unread {
+				d.missing.StartEmpty = d.replayedWith(table)
+			}
 			return nil
 		}
 	}
 	return nil
+}
+
+// replayedWith returns the user's names of the states whose replay needs a source.
+func (d *Decision) replayedWith(source string) []string {
+	c := d.Change
+	return plandiff.UserNames(&c.Is, slices.DeleteFunc(slices.Clone(d.Fill.Replayed), func(name string) bool {
+		return !slices.Contains(c.Plan.SourcesFor(&c.Is, []string{name}), source)
+	}))
 }
 
 // canReadEarly reports whether the replay may move all records of a source into its first batches. That gives them an

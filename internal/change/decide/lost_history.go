@@ -40,7 +40,11 @@ func lostInput(past plan.Past) (losses []fillplan.Loss) {
 	for _, source := range slices.Sorted(maps.Keys(past.Gone)) {
 		for _, gap := range past.Gone[source] {
 			if gap.Kind != plan.GapTrimmed { // that is changeplan.TrimmedLedger
-				losses = append(losses, fillplan.Loss{Source: source, Text: gap.String(), Until: gap.Time})
+				text := gap.String()
+				if !gap.Time.IsZero() {
+					text += " (input that was read up to " + gap.Time.UTC().Format("2006-01-02 15:04 UTC") + ")"
+				}
+				losses = append(losses, fillplan.Loss{Source: source, Text: text, Until: gap.Time})
 			}
 		}
 	}

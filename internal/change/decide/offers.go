@@ -3,6 +3,7 @@ package decide
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/phrase"
@@ -10,10 +11,12 @@ import (
 	"github.com/tridentd/tridentd/internal/change/changeplan"
 	"github.com/tridentd/tridentd/internal/change/plandiff"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
 )
 
-// A refusal lists the decisions that would settle the change. Each set is resolved just as the command migrate would
-// resolve it, so no offer is refused, or does more than its plan says.
+// A refusal offers the command that costs each table, view and sink the least, and then some other choices. Each is
+// resolved just as the command migrate would resolve it, so no offer is refused, or does more than its plan says. Every
+// step chooses for all names at once, so the number of decisions does not grow with the pipeline.
 
 // advise sets the offers of a refused change to p, and makes them the remedy of its refusal.
 func (d *Decision) advise(f *Facts, p *plan.Plan) {
@@ -22,14 +25,10 @@ func (d *Decision) advise(f *Facts, p *plan.Plan) {
 	}
 	a := &adviser{f: f, p: p, refused: d, tried: map[string]*Decision{}}
 	if p.InSQL && !d.Request.Decides() {
-		automatic, err := a.resolve(new(plan.Migration))
-		a.obstacle = err
-		a.offer(automatic)
+		a.offer(a.resolve(new(plan.Migration)))
 	}
 	if len(a.offers) == 0 { // otherwise no decision is needed
-		for _, given := range d.Change.Approaches(d.decisions) {
-			a.try(given)
-		}
+		a.choose()
 	}
 	changeplan.SortOffers(a.offers)
 	d.Offers = a.offers
@@ -64,92 +63,161 @@ type adviser struct {
 	obstacle error // the first error of a decision
 }
 
-// try offers some decisions once they are complete. If their fill is refused or has a loss, it tries other fills.
-func (a *adviser) try(given plandiff.Decisions) {
-	d := a.complete(given)
-	a.offer(d)
-	if d == nil || !d.Fill.NeedsInput() || d.Refusal == nil && len(d.Plan.Losses) == 0 {
+// choose finds the offers. It begins with the decisions that keep all rows that can be kept, and then lets each name
+// have an exact fill or an empty start instead, if that adds no loss.
+func (a *adviser) choose() {
+	given := a.refused.suggester().Renaming(a.refused.decisions)
+	minimal := given
+	minimal.Rebuild = slices.DeleteFunc(slices.Clone(given.Rebuild), func(name string) bool { return !slices.Contains(given.StartEmpty, name) })
+	minimal.RebuildAll = false
+	minimal.FromInput = false
+	accepting := minimal
+	accepting.Accept = true
+	keeping := cmp.Or(a.settle(accepting), a.settle(given))
+	if keeping == nil {
 		return
 	}
-	given = d.decisions
-	if d.Refusal != nil && !given.FromInput && namesFills(given) {
-		given.FromInput = true
-		a.offer(a.complete(given))
+	rebuild := func(from plandiff.Decisions, names []string) *Decision {
+		from.Accept = keeping.decisions.Accept
+		return a.settle(keeping.suggester().Filling(from, keeping.Resolution, names))
 	}
-	given = d.startingEmpty()
-	if len(given.StartEmpty) > len(d.decisions.StartEmpty) {
-		a.offer(a.complete(given))
+	inexact, others := keeping.keptByDecision()
+	if given.Accept && len(keeping.Plan.Losses) == 0 { // the user has chosen to keep those rows
+		inexact, others = keeping.tablesWithNewColumns(), nil
+	}
+	asked := plandiff.UserNames(&keeping.Change.Is, given.Rebuild)
+	rebuilding := rebuild(given, slices.Concat(inexact, others))
+	best := improve(keeping, union(inexact, asked), func(names []string) *Decision { return rebuild(minimal, names) })
+	a.offer(improve(best, best.lossyFills(), func(names []string) *Decision { return a.startEmpty(best, names) }))
+	for _, d := range []*Decision{best, keeping, rebuilding} {
+		a.offer(d)
+		if d != nil && len(d.lossyFills()) > 0 {
+			a.offer(a.startEmpty(d, d.lossyFills()))
+		}
 	}
 }
 
-// maxAmendments bounds the completion of decisions. Each step adds all that one decision shows to be missing.
-const maxAmendments = 6
-
-// complete adds to some decisions what their decision lacks. It returns the last decision, which may still be
-// refused, or nil if the decisions are invalid.
-func (a *adviser) complete(given plandiff.Decisions) (d *Decision) {
-	m := a.refused.Change.MigrationOf(given)
-	m.AcceptLoss = a.refused.Request.AcceptLoss
-	for range maxAmendments {
-		var err error
-		d, err = a.resolve(&m)
-		if err != nil || d.Refusal == nil {
-			a.obstacle = cmp.Or(a.obstacle, err)
-			return d
-		}
-		next := d.amended()
-		if textOf(&next) == textOf(&m) {
+// improve returns the decision that try makes for those of some names that then have no loss, and add none to base.
+func improve(base *Decision, names []string, try func(names []string) *Decision) *Decision {
+	for len(names) > 0 {
+		d := try(names)
+		if d == nil {
 			break
 		}
-		m = next
+		var losers []string
+		for _, l := range d.Plan.Losses {
+			isSame := func(o changeplan.Loss) bool { return o.Subject == l.Subject && o.What == l.What && o.Needs == l.Needs }
+			if slices.Contains(names, l.Name) || !slices.ContainsFunc(base.Plan.Losses, isSame) {
+				losers = append(losers, l.Name)
+			}
+		}
+		if losers == nil && (base.decisions.FromInput || !d.decisions.FromInput) {
+			return d
+		}
+		// Leave out the losers and their readers or, if there are none among the names, the fills before them.
+		rest := d.independentOf(names, func(state string) bool { return slices.Contains(losers, state) })
+		if len(rest) == len(names) {
+			upstream := d.lineage(losers)
+			rest = d.independentOf(names, func(state string) bool { return upstream[state] && d.Fills(state) })
+		}
+		if len(rest) == len(names) {
+			break
+		}
+		names = rest
+	}
+	return base
+}
+
+// startEmpty settles the user's decisions of d, with an empty start in place of some fills.
+func (a *adviser) startEmpty(d *Decision, names []string) *Decision {
+	given := d.decisions
+	given.FromInput = false
+	given.RebuildAll = false
+	given.StartEmpty = union(given.StartEmpty, plandiff.WithSinkStates(&d.Change.Is, names))
+	return a.settle(given)
+}
+
+// settle adds to some decisions all that they lack, and leaves out accept if nothing needs it. It returns nil if the
+// change is still refused, or the decisions are invalid.
+func (a *adviser) settle(given plandiff.Decisions) *Decision {
+	m := a.refused.migration(given, a.refused.Request.AcceptLoss)
+	seen := map[string]bool{}
+	var d *Decision
+	for !seen[textOf(&m)] {
+		seen[textOf(&m)] = true
+		if d = a.resolve(&m); d == nil {
+			return nil
+		}
+		m = d.amended()
+	}
+	if d.Refusal != nil {
+		return nil
+	}
+	m.Accept = a.refused.decisions.Accept
+	if !(Request{}).With(&m).Decides() { // a declaration needs a decision
+		return d
+	}
+	if plain := a.resolve(&m); plain != nil && plain.Refusal == nil && len(plain.Plan.Losses) <= len(d.Plan.Losses) {
+		return plain
 	}
 	return d
 }
 
-// resolve resolves the change as the command migrate would with the flags for m.
-func (a *adviser) resolve(m *plan.Migration) (*Decision, error) {
-	if d := a.tried[textOf(m)]; d != nil {
-		return d, nil
+// resolve resolves the change as the command migrate would with the flags for m. It returns nil if they are invalid.
+func (a *adviser) resolve(m *plan.Migration) *Decision {
+	if d, known := a.tried[textOf(m)]; known {
+		return d
 	}
 	d, err := Request{Automatic: true, Stopped: a.refused.Request.Stopped}.With(m).decide(a.f, a.p)
 	if err != nil {
-		return nil, err
+		a.obstacle = cmp.Or(a.obstacle, err)
+		d = nil
 	}
-	d.requested = *m
 	a.tried[textOf(m)] = d
-	return d, nil
+	return d
 }
 
 func textOf(m *plan.Migration) string { return fmt.Sprint(changeplan.FlagsOf(m), len(m.Convert)) }
 
-// offer adds a decision to the offers, unless it is refused or an earlier one has the same effect. d may be nil.
+// offer adds a decision to the offers, unless it is refused or an earlier one has the same effect or the same losses.
+// d may be nil.
 func (a *adviser) offer(d *Decision) {
 	if d == nil || d.Refusal != nil || len(d.Steps)+len(d.Plan.Losses) == 0 { // the last would only cancel what was asked for
 		return
 	}
-	if slices.ContainsFunc(d.requested.Convert, func(c plan.Conversion) bool { return slices.Contains(d.Filled, c.State) }) {
-		return // a fill needs no function, and is offered without one
-	}
-	next := changeplan.NewOffer(d.requested, d.Plan, a.p.SpellMigration)
+	next := changeplan.NewOffer(d.migration(d.decisions, d.Request.AcceptLoss), d.Plan, a.p.SpellMigration)
 	next.Warnings = d.Warnings
 	isSame := func(o changeplan.Offer) bool {
-		// Only in SQL can a start do what the command does without flags.
-		isOnlyCommand := !a.p.InSQL && len(o.Args) == 0 && o.Declaration == ""
-		return o.Table() == next.Table() && (!isOnlyCommand || len(next.Args) == 0)
+		return o.Table() == next.Table() || len(o.Losses) > 0 && slices.Equal(o.Losses, next.Losses)
 	}
 	if !slices.ContainsFunc(a.offers, isSame) {
 		a.offers = append(a.offers, next)
 	}
 }
 
-// amended returns the user's decisions of a refused decision, with those that it shows to be missing.
+func (d *Decision) suggester() plandiff.Suggester {
+	return plandiff.Suggester{Was: d.Change.Was, Is: d.Change.Is, Stored: d.Change.WithAbsentCopies()}
+}
+
+func (d *Decision) migration(given plandiff.Decisions, acceptLoss []string) plan.Migration {
+	m := d.Change.MigrationOf(given)
+	m.Rebuild = union(m.Rebuild)
+	m.Backfill = union(m.Backfill)
+	m.AcceptLoss = union(acceptLoss)
+	return m
+}
+
+// amended returns the user's decisions of d, with those that it shows to be missing.
 func (d *Decision) amended() plan.Migration {
-	given, acceptLoss := d.decisions, slices.Clone(d.Request.AcceptLoss)
+	given := d.decisions
 	if len(d.Open) > 0 {
-		given = d.Change.Suggest(given)
+		given = d.suggester().Settling(given, d.Resolution)
 	}
-	given.Accept = given.Accept || d.missing.Accept
-	given.Rebuild = union(given.Rebuild, d.missing.Rebuild)
+	readsOtherInput := slices.ContainsFunc(d.Retimed, d.ReplacesInput) // the recorded batches are those of the previous one
+	given.FromInput = given.FromInput || d.missing.FromInput || readsOtherInput
+	given.StartEmpty = union(given.StartEmpty, d.missing.StartEmpty)
+	acceptLoss := slices.Clone(d.Request.AcceptLoss)
+	fills := slices.Clone(d.missing.Rebuild)
 	for _, l := range d.Plan.Undecided() {
 		switch l.Needs.Setting {
 		case changeplan.Accept:
@@ -160,50 +228,76 @@ func (d *Decision) amended() plan.Migration {
 			given.Drop = union(given.Drop, []string{l.Needs.Of})
 		case changeplan.FromInput, changeplan.Rebuild:
 			given.FromInput = given.FromInput || l.Needs.Setting == changeplan.FromInput
-			if !namesFills(d.decisions) {
-				given = d.requesting(given, l.Name)
+			if len(given.Rebuild)+len(given.Backfill) == 0 {
+				fills = append(fills, l.Name)
 			}
 		}
 	}
-	m := d.Change.MigrationOf(given)
-	m.AcceptLoss = union(acceptLoss)
-	return m
+	return d.migration(d.suggester().Filling(given, d.Resolution, fills), acceptLoss)
 }
 
-func namesFills(given plandiff.Decisions) bool {
-	return given.RebuildAll || len(given.Rebuild)+len(given.Backfill) > 0
-}
-
-// requesting adds a state, a view or a sink to those that some decisions rebuild or backfill.
-func (d *Decision) requesting(given plandiff.Decisions, name string) plandiff.Decisions {
-	was := &d.Change.Was
-	list := &given.Backfill
-	if was.State(d.OldName(name)) != nil || was.Query(name) != nil {
-		list = &given.Rebuild
-	}
-	if !slices.Contains(*list, name) {
-		*list = append(slices.Clip(*list), name)
-	}
-	return given
-}
-
-// startingEmpty returns the user's decisions, with an empty start in place of each fill from the input that is refused,
-// loses history, repeats results or gives a new state what was deleted.
-func (d *Decision) startingEmpty() plandiff.Decisions {
-	given := d.decisions
-	given.FromInput = false
-	given.RebuildAll = false
-	var names []string
+// keptByDecision returns the user's names of the states that keep their rows only because of a decision. The inexact ones
+// then lack something that a fill from complete input would give them.
+func (d *Decision) keptByDecision() (inexact, others []string) {
+	inexact = slices.Concat(d.Accepted(), d.tablesWithNewColumns())
 	for _, l := range d.Plan.Losses {
-		repeats := l.What == changeplan.Repeated && slices.Contains(slices.Concat(given.Rebuild, given.Backfill), l.Name)
-		isUndone := l.What == changeplan.Unreproduced && slices.Contains(given.Backfill, l.Name)
+		inexact = append(inexact, l.Name)
+	}
+	for _, f := range d.decisions.DropFields {
+		inexact = append(inexact, f.State)
+	}
+	for _, diff := range d.Differences {
+		if diff.Need != plandiff.Nothing && (diff.Type != nil || diff.Renamed != nil) {
+			others = append(others, diff.States...)
+		}
+	}
+	return d.fillable(inexact), d.fillable(others)
+}
+
+// fillable returns the user's names of those states, views and sinks that a decision can fill.
+func (d *Decision) fillable(names []string) []string {
+	is := &d.Change.Is
+	return slices.DeleteFunc(plandiff.UserNames(is, names), func(name string) bool {
+		return is.State(plandiff.WithSinkStates(is, []string{name})[0]) == nil && is.Sink(name) == nil
+	})
+}
+
+// tablesWithNewColumns names the tables whose stored rows get null in a new column.
+func (d *Decision) tablesWithNewColumns() (tables []string) {
+	for _, a := range d.Alterations {
+		isNew := func(c state.Column) bool { return plandiff.ColumnIndex(a.Was.Values, c.Name) < 0 }
+		if !a.Emptied && slices.ContainsFunc(a.Is.Values, isNew) {
+			tables = append(tables, a.Is.Name)
+		}
+	}
+	return tables
+}
+
+// lossyFills names the fills that lose history, repeat results or give a new state what was deleted.
+func (d *Decision) lossyFills() (names []string) {
+	m := d.migration(d.decisions, nil)
+	for _, l := range d.Plan.Losses {
+		repeats := l.What == changeplan.Repeated && slices.Contains(slices.Concat(m.Rebuild, m.Backfill), l.Name)
+		isUndone := l.What == changeplan.Unreproduced && slices.Contains(m.Backfill, l.Name)
 		if l.What == changeplan.History || repeats || isUndone {
 			names = append(names, l.Name)
 		}
 	}
-	if d.Refusal != nil {
-		names = plandiff.UserNames(&d.Change.Is, d.Fill.Replayed)
+	return d.fillable(names)
+}
+
+// lineage returns some of the user's names, with all states that those depend on.
+func (d *Decision) lineage(names []string) map[string]bool {
+	states := slices.Clone(names)
+	for _, name := range names {
+		states = append(states, d.Change.Plan.Report.SinkStates[name]...)
 	}
-	given.StartEmpty = union(given.StartEmpty, names)
-	return given
+	return d.Change.Is.Lineage(states)
+}
+
+// independentOf returns those of some names whose lineage has no state that matches.
+func (d *Decision) independentOf(names []string, matches func(state string) bool) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		return slices.ContainsFunc(slices.Sorted(maps.Keys(d.lineage([]string{name}))), matches)
+	})
 }

@@ -69,6 +69,7 @@ func (d *Decision) checkLookups() *batch.Error {
 		for _, name := range d.Fill.Replayed {
 			_, reads := readers[name]
 			if (reads || readers == nil) && plandiff.HasStream(is, is.State(name)) {
+				d.missing.StartEmpty = plandiff.UserNames(is, []string{name})
 				return d.Change.Refusal(phrase.Errorf("%s cannot be filled, because its records look up earlier rows of table %s, "+
 					"and the database has only the present ones", phrase.State(d.Roles.Owner(name)), t.State))
 			}

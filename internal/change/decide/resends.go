@@ -44,7 +44,6 @@ func (d *Decision) resendRecopied() *batch.Error {
 		text := fmt.Sprintf("table %s is copied again, and sink %s cannot delete the rows that it has written, "+
 			"so its destination would keep those that the database no longer has; %s", table, s.Name, advice)
 		if !d.decisions.Accept {
-			d.missing.Accept = true
 			return c.Refusal(errors.New(text))
 		}
 		d.Warn("%s", text)

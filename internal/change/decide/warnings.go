@@ -1,6 +1,7 @@
 package decide
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -21,6 +22,27 @@ func (d *Decision) warnOfMeanings() {
 	d.warnOfRenamedFields()
 	d.warnOfUnguardedConversions()
 	d.warnOfReplacedColumns()
+}
+
+// describeSinks says in the plan what becomes of the output that each sink has written.
+func (d *Decision) describeSinks() {
+	accepted := d.Accepted()
+	isAccepted := func(name string) bool { return slices.Contains(accepted, name) }
+	for _, s := range d.Change.Plan.Sinks {
+		states := slices.Collect(maps.Keys(d.lineage([]string{s.Name}))) // order: only membership counts
+		text := "what it has written stays"
+		switch i := slices.IndexFunc(d.Resends, func(o plandiff.Resend) bool { return o.Name == s.Name }); {
+		case i >= 0 && d.Resends[i].Written == nil:
+			text = "the next batch writes all its rows, and deletes none that its destination has"
+		case i >= 0:
+			text = "the next batch writes its rows, and deletes those that it should not have"
+		case slices.ContainsFunc(states, d.Fills):
+			text = "it is not corrected: what it has written stays, including rows that are now wrong"
+		case slices.ContainsFunc(states, isAccepted):
+			text += ", and the edit applies to its later output"
+		}
+		d.Plan.DescribeSink(s.Name, text)
+	}
 }
 
 // Warn adds a warning, unless the decision has it already.

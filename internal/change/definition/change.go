@@ -1,7 +1,6 @@
 package definition
 
 import (
-	"errors"
 	"slices"
 	"strings"
 
@@ -18,8 +17,6 @@ import (
 	"github.com/tridentd/tridentd/internal/upgrade"
 	"github.com/tridentd/tridentd/state"
 )
-
-const incompatible = "the pipeline has changed, and its stored state is incompatible:"
 
 // Change is a pipeline together with the definition that its store has.
 type Change struct {
@@ -149,18 +146,6 @@ func (c *Change) WithAbsentCopies() []state.Schema {
 		}
 	}
 	return all
-}
-
-// Wording returns the plandiff.Wording that describes the change to users.
-func (c *Change) Wording() plandiff.Wording { return plandiff.Wording{Was: &c.Was, Is: &c.Is} }
-
-// Incompatible returns the error for some open differences.
-func (c *Change) Incompatible(open []plandiff.Difference) *batch.Error {
-	lines := []string{incompatible}
-	for _, d := range c.Wording().Differences(open) {
-		lines = append(lines, d.String())
-	}
-	return c.Refusal(errors.New(strings.Join(lines, "\n  ")))
 }
 
 // Refusal returns the error for a change that needs further decisions. Package decide replaces its remedy with them.

@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/internal/change/changeplan"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -76,6 +77,6 @@ func checkCopies(p *plan.Plan, was *plan.Definition, stored []state.Schema) erro
 		return nil
 	}
 	return phrase.NewError(batch.Permanent, batch.CodePlanChanged, "open",
-		errors.New(incompatible+"\n  "+strings.Join(problems, "\n  ")),
+		errors.New(changeplan.Incompatible+"\n  "+strings.Join(problems, "\n  ")),
 		phrase.Of("undo the change, or %s, which keeps the rows", remedy.Migrate(cmdline.Accept)))
 }

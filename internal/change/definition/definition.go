@@ -16,6 +16,8 @@ import (
 	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/internal/change/changeplan"
+	"github.com/tridentd/tridentd/internal/change/fillplan"
 	"github.com/tridentd/tridentd/internal/change/plandiff"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -227,13 +229,14 @@ func Adopt(ctx context.Context, db Store, a Adoption) ([]state.Schema, error) {
 		return nil, err
 	}
 	if len(r.Open) > 0 {
-		return nil, c.Incompatible(r.Open)
+		undecided := changeplan.Assess(changeplan.Change{Was: &c.Was, Is: &c.Is, Resolution: r, Fills: new(fillplan.Plan)})
+		return nil, c.Refusal(undecided.Obstacle())
 	}
 	if r.EditsStore() { // a run has migrated the store by now, unlike other users of the executor
 		return nil, phrase.NewError(batch.Permanent, batch.CodePlanChanged, "open",
 			errors.New("a state has been edited, and its stored values have not been rewritten yet"), remedy.Migrate())
 	}
-	for _, s := range c.Wording().Steps(r.Steps) {
+	for _, s := range (plandiff.Wording{Was: &c.Was, Is: &c.Is}).Steps(r.Steps) {
 		a.Logger.Info("the pipeline has changed", "action", s.Action, "what", describeStep(&s), "means", s.Means, "from_txid", uint64(txid)+1)
 	}
 	if err := db.SetPlan(ctx, now); err != nil || !known || have.Sum == now.Sum {

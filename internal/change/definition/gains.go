@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/internal/change/changeplan"
 	"github.com/tridentd/tridentd/internal/change/plandiff"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -115,12 +117,20 @@ func (c *Change) gainOf(queries []*plan.Relation) (g Gain, err error) {
 	if rebuilt.Plan, err = c.keepingQueries(names); err != nil {
 		return Gain{}, err
 	}
-	d := plandiff.Decisions{Rebuild: names}
-	if rebuilt.Suggest(d).FromInput {
-		g.Remedy = phrase.Plain("keep the stored plans unless the sources still hold every record: " +
-			"the ledger has been trimmed, so a rebuild could lose rows")
+	is := rebuilt.withSuccessors(Of(rebuilt.Plan))
+	isAny := func(*plandiff.Difference) bool { return true }
+	d, r := plandiff.Complete(c.Was, is, c.WithAbsentCopies(), plandiff.Decisions{Rebuild: names}, false, isAny)
+	m := plan.Migration{Rebuild: plandiff.UserNames(&is, slices.Concat(names, d.Fill))}
+	g.Remedy = remedy.Migrate(changeplan.FlagsOf(&m)...)
+	if r == nil {
 		return g, nil
 	}
-	g.Remedy, _ = rebuilt.command(d)
+	switch fills := rebuilt.expectedFills(r, d); {
+	case fills.LacksInput():
+		g.Remedy = phrase.Plain("keep the stored plans unless the sources still hold every record: " +
+			"the ledger has been trimmed, so a rebuild could lose rows")
+	case fills.NeedsInput():
+		g.Remedy = phrase.Of("%s, which reads all recorded input again", g.Remedy)
+	}
 	return g, nil
 }

@@ -5,28 +5,10 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/relname"
-	"github.com/tridentd/tridentd/internal/base/remedy"
-	"github.com/tridentd/tridentd/internal/change/changeplan"
 	"github.com/tridentd/tridentd/internal/change/plandiff"
 	"github.com/tridentd/tridentd/internal/plan"
 )
-
-// command returns the advice to settle a change by completing the given decisions, and the migration that it names. It
-// is for warnings. A refusal lists its choices instead: see package decide.
-func (c *Change) command(given plandiff.Decisions) (phrase.Phrase, plan.Migration) {
-	d, fills := c.suggest(given)
-	m := c.MigrationOf(d)
-	advice := remedy.Migrate(changeplan.FlagsOf(&m)...)
-	switch {
-	case d.FromInput:
-		advice = phrase.Of("%s, which counts only the records that the sources still hold", advice)
-	case fills.NeedsInput():
-		advice = phrase.Of("%s, which reads all recorded input again", advice)
-	}
-	return advice, m
-}
 
 // MigrationOf returns the declaration of the decisions, under a name that the store has not applied.
 func (c *Change) MigrationOf(d plandiff.Decisions) plan.Migration {

@@ -74,9 +74,6 @@ func (c *Change) withSuccessors(is plan.Definition) plan.Definition {
 	return is
 }
 
-// planned returns the definition of c.Plan, which a remedy may have replaced since c.Is was made.
-func (c *Change) planned() plan.Definition { return c.withSuccessors(Of(c.Plan)) }
-
 // noteStoredInput sets plan.Successor.FollowsFromRows.
 func (c *Change) noteStoredInput(is *plan.Definition) {
 	operators := map[string]plan.FillOperator{}

@@ -104,7 +104,6 @@ func Preview(ctx context.Context, t *Target, db *pebblestate.DB, o Options) (Res
 	}
 	r := &resolution{Decision: *d}
 	result := t.announce(d)
-	t.reportSinks(r.Resolution)
 	if result.refusal == nil {
 		result.refusal = t.warnIfUnavailable(CheckDeclarations(ctx, t.Plan, db))
 	}

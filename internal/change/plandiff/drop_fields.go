@@ -67,27 +67,23 @@ func (e *TypeEdit) CanDrop(was *plan.Definition, f plan.StoredField) bool {
 	return found && e.Is.Fixed == "" && !isLongList(was, f)
 }
 
-// SuggestDropping adds to the given decisions those that delete the fields which Go types have lost, and keep all other
-// values. It adds none unless there is such a field. Its other arguments are those of Resolve.
-func SuggestDropping(was, is plan.Definition, stored []state.Schema, given Decisions) Decisions {
-	r, err := Resolve(was, is, stored, given)
-	if err != nil {
-		return given
-	}
-	d := given.clone()
+// addDropFields deletes the fields that the types of the open states have lost, unless those need a function anyway.
+func (s Suggester) addDropFields(d *Decisions, r *Resolution) bool {
+	before := len(d.DropFields)
 	for _, open := range r.Open {
-		for _, f := range lostFields(&was, &is, open.Name) {
+		for _, f := range lostFields(&s.Was, &s.Is, open.Name) {
 			if open.Kind == State && !slices.Contains(d.DropFields, f) {
 				d.DropFields = append(slices.Clip(d.DropFields), f)
 			}
 		}
 	}
-	r, err = Resolve(was, is, stored, d)
-	if err != nil || len(d.DropFields) == len(given.DropFields) {
-		return given
+	if len(d.DropFields) == before {
+		return false
 	}
-	d.Accept = d.Accept || slices.ContainsFunc(r.Open, func(open Difference) bool { return open.Need == Accept })
-	return SuggestKeeping(was, is, stored, d)
+	r, err := s.resolve(*d)
+	return err == nil && !slices.ContainsFunc(r.Open, func(open Difference) bool {
+		return open.Need == Convert && len(lostFields(&s.Was, &s.Is, open.Name)) > 0
+	})
 }
 
 // lostFields returns the fields that a state's types no longer have room for. It leaves out a type that also gains a

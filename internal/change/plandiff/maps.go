@@ -9,7 +9,6 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/shape"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/state"
 )
 
 // This file compares and edits the maps of updaters. A table keeps no map that the pipeline lacks. Such entries would be
@@ -174,28 +173,18 @@ func (r *resolver) dropUnusedEntries(table string) {
 	}
 }
 
-// SuggestForMaps adds to the given decisions those that keep the tables which have lost maps. It renames a map if a new
-// one has the same types, and drops it otherwise. found is false if no such decision is missing. Its other arguments
-// are those of Resolve.
-func SuggestForMaps(was, is plan.Definition, stored []state.Schema, given Decisions) (_ Decisions, found bool) {
-	r, err := Resolve(was, is, stored, given)
-	if err != nil {
-		return given, false
-	}
-	d := given.clone()
-	for _, table := range slices.Sorted(maps.Keys(was.Types.States)) {
+// addMaps keeps the open tables that have lost maps. It renames a map if a new one has the same types, and drops it
+// otherwise.
+func (s Suggester) addMaps(d *Decisions, r *Resolution) (added bool) {
+	for _, table := range slices.Sorted(maps.Keys(s.Was.Types.States)) {
 		newTable := r.NewName(table)
 		isOpen := func(open Difference) bool { return open.Kind == State && open.Name == newTable }
 		if r.OldName(newTable) == table && slices.ContainsFunc(r.Open, isOpen) {
-			types := r.MapEdits[newTable].Apply(was.Types.States[table])
-			found = d.addForMaps(table, newTable, types, is.Types.States[newTable]) || found
+			types := r.MapEdits[newTable].Apply(s.Was.Types.States[table])
+			added = d.addForMaps(table, newTable, types, s.Is.Types.States[newTable]) || added
 		}
 	}
-	if r, err = Resolve(was, is, stored, d); err != nil || !found {
-		return given, false
-	}
-	d.Accept = d.Accept || slices.ContainsFunc(r.Open, func(open Difference) bool { return open.Need == Accept })
-	return SuggestKeeping(was, is, stored, SuggestDropping(was, is, stored, d)), true
+	return added
 }
 
 // addForMaps adds a decision for each map that a table has lost, and reports whether there is one.

@@ -87,12 +87,15 @@ func (d *Difference) subject() (kind, name string) {
 }
 
 // String is the difference in a line.
-func (d *Difference) String() string {
+func (d *Difference) String() string { return d.Subject() + ": " + d.Text() }
+
+// Text returns what follows the subject in String.
+func (d *Difference) Text() string {
 	text, feeds := d.describe()
-	return d.Subject() + ": " + text + feeds
+	return text + feeds
 }
 
-// describe returns what follows the subject in String, split where the list of affected states begins, if there is one.
+// describe returns Text, split where the list of affected states begins, if there is one.
 func (d *Difference) describe() (text, feeds string) {
 	text = d.Aspect
 	switch {

@@ -17,11 +17,6 @@ func (r *Resolution) Empties(table string) bool {
 	return slices.ContainsFunc(r.Alterations, func(a Alteration) bool { return a.Emptied && a.Is.Name == table })
 }
 
-// emptiedStates lists the tables that are emptied, with their companions.
-func (r *Resolution) emptiedStates(is *plan.Definition) []string {
-	return slices.DeleteFunc(statesIn(is.States), func(name string) bool { return !r.Empties(r.Roles.Owner(name)) })
-}
-
 // emptyReplicas empties the tables that need it. In SQL it fills their readers. In other languages a reader may depend on
 // the table's history, so it returns a difference for each, which the user must decide.
 func (r *resolver) emptyReplicas(differences []Difference) (stale []Difference) {

@@ -60,6 +60,8 @@ func ShortNames(d *plan.Definition, states []string) []string {
 	for i, name := range names {
 		if s := sinkWith(d, name); s != nil {
 			names[i] = s.Name
+		} else if id := d.Roles[name]; id.Role == plan.RoleSink && WithSinkStates(d, []string{id.Owner})[0] == name {
+			names[i] = id.Owner
 		}
 	}
 	return names

@@ -2,40 +2,74 @@ package plandiff
 
 import (
 	"maps"
+	"reflect"
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
 
-// Suggest adds to the given decisions until no difference is open. It renames what looks renamed, and recomputes the
-// other states that the change touches, because only that gives them the rows which the new pipeline defines. Its
-// other arguments are those of Resolve.
-func Suggest(was, is plan.Definition, stored []state.Schema, given Decisions) Decisions {
-	s := suggester{was: was, is: is, stored: stored}
-	for d := given.clone(); ; {
-		r, err := Resolve(was, is, stored, d)
-		switch {
-		case err == nil && len(r.Open) == 0:
-			return s.shortened(d, given)
-		case err == nil && (s.addRename(&d, r) || s.addFills(&d, r)):
-		default:
-			d.Rebuild = nil
-			d.Backfill = nil
-			d.RebuildAll = true
+// Suggester proposes decisions for the open differences of a change. Its fields are the arguments of Resolve.
+type Suggester struct {
+	Was, Is plan.Definition
+	Stored  []state.Schema
+}
+
+func (s Suggester) resolve(d Decisions) (*Resolution, error) {
+	return Resolve(s.Was, s.Is, s.Stored, d)
+}
+
+// Renaming adds to some decisions the renames of all that looks renamed.
+func (s Suggester) Renaming(d Decisions) Decisions {
+	for {
+		if r, err := s.resolve(d); err != nil || !s.addRename(&d, r) {
 			return d
 		}
 	}
 }
 
-// SuggestKeeping adds to the given decisions those that keep the stored values of edited Go types. Its other arguments
-// are those of Resolve.
-func SuggestKeeping(was, is plan.Definition, stored []state.Schema, given Decisions) Decisions {
-	for d := given.clone(); ; {
-		if r, err := Resolve(was, is, stored, d); err != nil || !addKeeping(&d, r) {
-			return d
+// Settling adds the cheapest decisions that settle some of the open differences in r, the resolution of d. States are
+// filled only if no other decision keeps their rows.
+func (s Suggester) Settling(d Decisions, r *Resolution) Decisions {
+	for _, add := range []func(*Decisions, *Resolution) bool{s.addRename, s.addMaps, s.addDropFields, addConversion} {
+		next := d.clone()
+		if !add(&next, r) {
+			continue
+		}
+		if after, err := s.resolve(next); err == nil && !reflect.DeepEqual(after.Open, r.Open) {
+			return next
 		}
 	}
+	var states []string
+	for _, open := range r.Open {
+		if open.NeedsEmptyStart {
+			d.StartEmpty = append(slices.Clip(d.StartEmpty), open.Name)
+		}
+		states = append(states, open.States...)
+	}
+	return s.Filling(d, r, states)
+}
+
+// Filling adds some states, views or sinks to those that d rebuilds or backfills. r is a resolution with its renames.
+func (s Suggester) Filling(d Decisions, r *Resolution, states []string) Decisions {
+	d = d.clone()
+	names := WithSinkStates(&s.Is, UserNames(&s.Is, states))
+	var followers []string // the operators that are filled with a named state, if it is their only reader
+	for _, name := range names {
+		followers = append(followers, joinsOf(&s.Is, name)...)
+	}
+	for _, name := range names {
+		isFollower := slices.Contains(followers, name) && !s.Is.Roles.Is(name, plan.RoleNamed)
+		switch {
+		case isFollower, d.RebuildAll, slices.Contains(d.Rebuild, name), slices.Contains(d.Backfill, name):
+		case s.isNew(name, r):
+			d.Backfill = append(d.Backfill, name)
+		default:
+			d.Rebuild = append(d.Rebuild, name)
+		}
+	}
+	d.Convert = slices.DeleteFunc(slices.Clone(d.Convert), func(c plan.Conversion) bool { return slices.Contains(names, c.State) })
+	return d
 }
 
 // Complete adds to the given decisions what settles the open differences that settles selects: it fills their states. If
@@ -44,9 +78,9 @@ func SuggestKeeping(was, is plan.Definition, stored []state.Schema, given Decisi
 func Complete(
 	was, is plan.Definition, stored []state.Schema, given Decisions, renames bool, settles func(*Difference) bool,
 ) (Decisions, *Resolution) {
-	s := suggester{was: was, is: is, stored: stored}
+	s := Suggester{Was: was, Is: is, Stored: stored}
 	for d := given.clone(); ; {
-		r, err := Resolve(was, is, stored, d)
+		r, err := s.resolve(d)
 		if err != nil {
 			return d, nil
 		}
@@ -80,14 +114,12 @@ func (d Decisions) clone() Decisions {
 	return d
 }
 
-type suggester struct {
-	was, is plan.Definition
-	stored  []state.Schema
-}
-
 // addRename adds the first rename that is possible. One is enough, because it can settle other differences.
-func (s suggester) addRename(d *Decisions, r *Resolution) bool {
+func (s Suggester) addRename(d *Decisions, r *Resolution) bool {
 	for _, open := range r.Open {
+		if open.Need != Rename {
+			continue
+		}
 		next := d.clone()
 		renames := next.Rename
 		old := r.Roles.Owner(open.Like)
@@ -97,11 +129,11 @@ func (s suggester) addRename(d *Decisions, r *Resolution) bool {
 			old = open.Like
 			name = open.Name
 		}
-		if open.Need != Rename || old == name || renames[old] != "" {
+		if old == name || renames[old] != "" {
 			continue
 		}
 		renames[old] = name
-		if _, err := Resolve(s.was, s.is, s.stored, next); err == nil {
+		if _, err := s.resolve(next); err == nil {
 			*d = next
 			return true
 		}
@@ -109,69 +141,13 @@ func (s suggester) addRename(d *Decisions, r *Resolution) bool {
 	return false
 }
 
-// addFills rebuilds or backfills the states of the open differences. It reports whether it has added a decision.
-func (s suggester) addFills(d *Decisions, r *Resolution) (added bool) {
-	for _, open := range r.Open {
-		if open.Kind == Source && open.Need == Rename && !d.Accept { // another source has taken over the positions
-			d.Accept, added = true, true
+// isNew reports whether a state, a view or a sink is added.
+func (s Suggester) isNew(name string, r *Resolution) bool {
+	if sink := s.Is.Sink(name); sink != nil {
+		if sink.State == "" {
+			return s.Was.Sink(name) == nil
 		}
-		if open.NeedsEmptyStart {
-			d.StartEmpty = append(slices.Clip(d.StartEmpty), open.Name)
-			added = true
-		} else if open.Kind == Sink && !d.Accept {
-			d.Accept, added = true, true
-		}
-		if open.Kind == Source && open.Aspect == "input" { // the recorded batches are those of the other input
-			d.FromInput = true
-		}
-		for _, name := range open.States {
-			for _, name := range namesFor(&s.is, name) {
-				list := &d.Rebuild
-				if s.isNew(name, r) {
-					list = &d.Backfill
-				}
-				if !slices.Contains(*list, name) {
-					*list = append(*list, name)
-					added = true
-				}
-			}
-		}
-	}
-	return added
-}
-
-// isNew reports whether a state or an appending sink is added.
-func (s suggester) isNew(name string, r *Resolution) bool {
-	if sink := s.is.Sink(name); sink != nil && sink.State == "" {
-		return s.was.Sink(name) == nil
+		name = sink.State
 	}
 	return slices.ContainsFunc(r.Differences, func(d Difference) bool { return d.Kind == State && d.Name == name && d.Aspect == "added" })
-}
-
-// shortened leaves out the states that are recomputed along with others, and replaces a list of all states with
-// RebuildAll.
-func (s suggester) shortened(d, given Decisions) Decisions {
-	filled := func() []string {
-		if r, err := Resolve(s.was, s.is, s.stored, d); err == nil && len(r.Open) == 0 {
-			return slices.Concat(r.Filled, r.Reindex, r.emptiedStates(&s.is))
-		}
-		return nil
-	}
-	want, said := filled(), slices.Concat(given.Rebuild, given.Backfill)
-	for _, list := range []*[]string{&d.Rebuild, &d.Backfill} {
-		for _, name := range slices.Clone(*list) {
-			before := *list
-			*list = slices.DeleteFunc(slices.Clone(before), func(other string) bool { return other == name })
-			if slices.Contains(said, name) || !slices.Equal(filled(), want) {
-				*list = before
-			}
-		}
-		slices.Sort(*list)
-	}
-	if len(d.Rebuild) > 1 && len(want) == len(s.is.States) {
-		d.Rebuild = nil
-		d.Backfill = nil
-		d.RebuildAll = true
-	}
-	return d
 }

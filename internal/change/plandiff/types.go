@@ -308,19 +308,12 @@ func (r *Resolution) Converts(name string) bool {
 	return false
 }
 
-// addKeeping adds the first decision that settles an edit of a Go type without the input. It reports whether there is one.
-func addKeeping(d *Decisions, r *Resolution) bool {
-	keepsEdited := slices.ContainsFunc(r.Differences, func(o Difference) bool { return o.Type != nil && o.Need != Rebuild })
+// addConversion adds the first function that an open difference needs.
+func addConversion(d *Decisions, r *Resolution) bool {
 	for _, open := range r.Open {
-		// The type that is stored is often the one that a source decodes.
-		ofDecoder := keepsEdited && open.Kind == Source && open.Aspect == decodeSetting
-		switch {
-		case open.Need == Convert:
+		if open.Need == Convert {
 			d.Convert = append(slices.Clip(d.Convert), conversionFor(&open, r.Open))
 			addInputConversion(d, open.Name, open.Type.input)
-			return true
-		case open.Need == Accept && !d.Accept && (open.Type != nil || ofDecoder):
-			d.Accept = true
 			return true
 		}
 	}

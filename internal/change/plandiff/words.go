@@ -52,6 +52,9 @@ func (w Wording) Subject(state string) (kind, name string) {
 	if w.isSQL() {
 		return w.subject(State, state)
 	}
+	if sink := ShortNames(w.Is, []string{state})[0]; sink != state {
+		return Sink, sink
+	}
 	return State, state
 }
 

@@ -129,6 +129,7 @@ func TestADryRunPrintsThePlan(t *testing.T) {
 	p.expect("the table", strings.Split(p.exits(0, "migrate", "--dry-run", "--accept"), "\n"),
 		"changed  view revenue  its query has changed; its rows are kept, and its query applies from now on",
 		"filled   view overall  added, and computed from stored rows",
+		"where rows are kept, earlier input stays counted, even the records that the edit would filter out",
 		"nothing is lost",
 		"")
 	var parts []string

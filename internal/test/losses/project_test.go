@@ -18,13 +18,13 @@ import (
 
 // project is a pipeline over files in a directory. Its sinks write to the subdirectory out.
 type project struct {
-	t          *testing.T
+	t          testing.TB
 	dir        string
 	file, text string
 	expiries   int
 }
 
-func newProject(t *testing.T, file, text string) *project {
+func newProject(t testing.TB, file, text string) *project {
 	t.Helper()
 	return &project{t: t, dir: t.TempDir(), file: file, text: text}
 }
