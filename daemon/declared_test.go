@@ -59,7 +59,7 @@ func TestTheCommandAndTheDeclarationOfPlanChangedWork(t *testing.T) {
 		"all states": {
 			changingYAML,
 			[]string{"sum(v)", "max(v)", "counts: {from: in, steps: [", "counts: {from: in, steps: [{filter: v > 1}, "},
-			"--rebuild all",
+			"--rebuild counts --rebuild sums",
 			[]string{"counts", "sums"},
 		},
 		"two renames and a rebuild": {

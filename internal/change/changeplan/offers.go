@@ -36,27 +36,6 @@ func NewOffer(m plan.Migration, p *Plan, spell func(*plan.Migration) string) Off
 	return o
 }
 
-// SortOffers orders offers by their worst loss, so that those without one come first. It keeps the order of equal ones.
-func SortOffers(offers []Offer) {
-	worst := func(o Offer) (severity int) {
-		for _, l := range o.Losses {
-			severity = max(severity, l.severity())
-		}
-		return severity
-	}
-	slices.SortStableFunc(offers, func(x, y Offer) int { return worst(x) - worst(y) })
-}
-
-func (l Loss) severity() int {
-	switch {
-	case l.Needs.Setting == StartEmpty:
-		return 3
-	case l.What == History, l.What == Unreproduced:
-		return 2
-	}
-	return 1
-}
-
 // Advice returns the remedy that explains the first offer, and gives each other one a line. applied names the migration
 // that the pipeline declares, if the store has applied it. upgrades says that the release has changed.
 func Advice(offers []Offer, applied string, upgrades bool) phrase.Phrase {

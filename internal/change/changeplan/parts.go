@@ -19,9 +19,16 @@ func (a *assessor) parts() []Part {
 		}
 	}
 	for _, d := range a.words.Differences(a.Resolution.Open) {
-		part := undecidedPart(&d)
-		list.add(part)
-		a.plan.open.add(part.Subject, Undecided, d.Text())
+		s := Subject{d.Kind, d.Name}
+		if d.Sink != "" {
+			s = Subject{plandiff.Sink, d.Sink}
+		}
+		list.add(Part{Subject: s, Outcome: Undecided, Details: []string{describeAspect(&d)}})
+		if s.Kind == plandiff.State && !a.InSQL {
+			s = a.subjectOf(s.Name)
+		}
+		d.States = slices.DeleteFunc(slices.Clone(d.States), a.Resolution.Roles.IsCompanion)
+		a.plan.open.add(s, Undecided, d.Text())
 	}
 	a.plan.keepsCounts = len(a.Resolution.Accepted()) > 0
 	for _, d := range plandiff.CompareFlows(*a.Was, *a.Is) {
@@ -41,14 +48,6 @@ func (a *assessor) parts() []Part {
 		list.add(Part{Subject: Subject{plandiff.Sink, name}, Outcome: Kept})
 	}
 	return list.parts
-}
-
-func undecidedPart(d *plandiff.Difference) Part {
-	s := Subject{d.Kind, d.Name}
-	if d.Sink != "" {
-		s = Subject{plandiff.Sink, d.Sink}
-	}
-	return Part{Subject: s, Outcome: Undecided, Details: []string{describeAspect(d)}}
 }
 
 // addAffected adds the states that keep their rows although their source or static table is accepted as changed.

@@ -46,13 +46,16 @@ func (all *statements) add(s Subject, outcome Outcome, text string) {
 	}
 }
 
-// list names at most limit subjects, as in "views a, b, sink c and 7 more".
+// list names at most limit subjects, as in "view a" or "each of views a, b, sink c and 7 more".
 func list(subjects []Subject, limit int) string {
+	if len(subjects) == 1 {
+		return subjects[0].String()
+	}
 	var words []string
 	for i, s := range subjects {
 		switch {
 		case i == limit:
-			return phrase.And(append(words, fmt.Sprintf("%d more", len(subjects)-limit)))
+			return "each of " + phrase.And(append(words, fmt.Sprintf("%d more", len(subjects)-limit)))
 		case i > 0 && subjects[i-1].Kind == s.Kind:
 			words = append(words, s.Name)
 		case i+1 < len(subjects) && subjects[i+1].Kind == s.Kind:
@@ -61,7 +64,7 @@ func list(subjects []Subject, limit int) string {
 			words = append(words, s.String())
 		}
 	}
-	return phrase.And(words)
+	return "each of " + phrase.And(words)
 }
 
 // known returns those of some subjects that the user has named, or all if there is none.
@@ -88,11 +91,7 @@ func lossLines(losses []Loss, lead string, limit int) (lines []string) {
 		all.add(l.Subject, "", l.Text)
 	}
 	for _, s := range all {
-		subjects := list(s.subjects, limit)
-		if len(s.subjects) > 1 {
-			subjects = "each of " + subjects
-		}
-		lines = append(lines, lead+subjects+" "+s.text)
+		lines = append(lines, lead+list(s.subjects, limit)+" "+s.text)
 	}
 	return lines
 }
@@ -152,8 +151,7 @@ func (p *Plan) Table() string {
 	for _, s := range p.changes() {
 		subjects := p.known(s.subjects)
 		if len(subjects) > 2 { // their names would widen the column for all rows
-			s.text = list(subjects, -1) + ": " + s.text
-			fmt.Fprintf(table, "%s\t%s\n", s.outcome, safetext.EscapeLine(s.text))
+			fmt.Fprintf(table, "%s\t%s\n", s.outcome, safetext.EscapeLine(list(subjects, -1)+": "+s.text))
 			continue
 		}
 		for _, subject := range subjects {

@@ -23,24 +23,23 @@ func (d *Decision) advise(f *Facts, p *plan.Plan) {
 	if d.Refusal == nil {
 		return
 	}
+	d.Offers = nil
 	a := &adviser{f: f, p: p, refused: d, tried: map[string]*Decision{}}
 	if p.InSQL && !d.Request.Decides() {
 		a.offer(a.resolve(new(plan.Migration)))
 	}
-	if len(a.offers) == 0 { // otherwise no decision is needed
+	if len(d.Offers) == 0 { // otherwise no decision is needed
 		a.choose()
 	}
-	changeplan.SortOffers(a.offers)
-	d.Offers = a.offers
 
 	advice := remedy.OrStartOver(phrase.Plain("undo the change, or make it in smaller steps, each with its own migration"))
 	switch {
-	case len(a.offers) > 0:
+	case len(d.Offers) > 0:
 		applied := ""
 		if p.Migration != nil && !d.Declared {
 			applied = p.Migration.Name
 		}
-		advice = changeplan.Advice(a.offers, applied, d.Upgrades())
+		advice = changeplan.Advice(d.Offers, applied, d.Upgrades())
 	case a.obstacle != nil:
 		advice = remedy.OrStartOver(phrase.Of("undo the change, because a migration would fail too: %v", a.obstacle))
 	}
@@ -59,14 +58,13 @@ type adviser struct {
 	refused *Decision
 
 	tried    map[string]*Decision // by the text of the decisions; nil for those that are invalid
-	offers   []changeplan.Offer
-	obstacle error // the first error of a decision
+	obstacle error                // the first error of a decision
 }
 
 // choose finds the offers. It begins with the decisions that keep all rows that can be kept, and then lets each name
 // have an exact fill or an empty start instead, if that adds no loss.
 func (a *adviser) choose() {
-	given := a.refused.suggester().Renaming(a.refused.decisions)
+	given := a.refused.Change.Suggester().Renaming(a.refused.decisions)
 	minimal := given
 	minimal.Rebuild = slices.DeleteFunc(slices.Clone(given.Rebuild), func(name string) bool { return !slices.Contains(given.StartEmpty, name) })
 	minimal.RebuildAll = false
@@ -79,7 +77,7 @@ func (a *adviser) choose() {
 	}
 	rebuild := func(from plandiff.Decisions, names []string) *Decision {
 		from.Accept = keeping.decisions.Accept
-		return a.settle(keeping.suggester().Filling(from, keeping.Resolution, names))
+		return a.settle(keeping.Change.Suggester().Filling(from, keeping.Resolution, names))
 	}
 	inexact, others := keeping.keptByDecision()
 	if given.Accept && len(keeping.Plan.Losses) == 0 { // the user has chosen to keep those rows
@@ -133,6 +131,7 @@ func (a *adviser) startEmpty(d *Decision, names []string) *Decision {
 	given := d.decisions
 	given.FromInput = false
 	given.RebuildAll = false
+	given.AcceptLoss = a.refused.decisions.AcceptLoss
 	given.StartEmpty = union(given.StartEmpty, plandiff.WithSinkStates(&d.Change.Is, names))
 	return a.settle(given)
 }
@@ -140,7 +139,7 @@ func (a *adviser) startEmpty(d *Decision, names []string) *Decision {
 // settle adds to some decisions all that they lack, and leaves out accept if nothing needs it. It returns nil if the
 // change is still refused, or the decisions are invalid.
 func (a *adviser) settle(given plandiff.Decisions) *Decision {
-	m := a.refused.migration(given, a.refused.Request.AcceptLoss)
+	m := a.refused.Change.MigrationOf(given)
 	seen := map[string]bool{}
 	var d *Decision
 	for !seen[textOf(&m)] {
@@ -185,45 +184,32 @@ func (a *adviser) offer(d *Decision) {
 	if d == nil || d.Refusal != nil || len(d.Steps)+len(d.Plan.Losses) == 0 { // the last would only cancel what was asked for
 		return
 	}
-	next := changeplan.NewOffer(d.migration(d.decisions, d.Request.AcceptLoss), d.Plan, a.p.SpellMigration)
+	next := changeplan.NewOffer(d.Change.MigrationOf(d.decisions), d.Plan, a.p.SpellMigration)
 	next.Warnings = d.Warnings
 	isSame := func(o changeplan.Offer) bool {
 		return o.Table() == next.Table() || len(o.Losses) > 0 && slices.Equal(o.Losses, next.Losses)
 	}
-	if !slices.ContainsFunc(a.offers, isSame) {
-		a.offers = append(a.offers, next)
+	if !slices.ContainsFunc(a.refused.Offers, isSame) {
+		a.refused.Offers = append(a.refused.Offers, next)
 	}
-}
-
-func (d *Decision) suggester() plandiff.Suggester {
-	return plandiff.Suggester{Was: d.Change.Was, Is: d.Change.Is, Stored: d.Change.WithAbsentCopies()}
-}
-
-func (d *Decision) migration(given plandiff.Decisions, acceptLoss []string) plan.Migration {
-	m := d.Change.MigrationOf(given)
-	m.Rebuild = union(m.Rebuild)
-	m.Backfill = union(m.Backfill)
-	m.AcceptLoss = union(acceptLoss)
-	return m
 }
 
 // amended returns the user's decisions of d, with those that it shows to be missing.
 func (d *Decision) amended() plan.Migration {
 	given := d.decisions
 	if len(d.Open) > 0 {
-		given = d.suggester().Settling(given, d.Resolution)
+		given = d.Change.Suggester().Settling(given, d.Resolution)
 	}
 	readsOtherInput := slices.ContainsFunc(d.Retimed, d.ReplacesInput) // the recorded batches are those of the previous one
 	given.FromInput = given.FromInput || d.missing.FromInput || readsOtherInput
 	given.StartEmpty = union(given.StartEmpty, d.missing.StartEmpty)
-	acceptLoss := slices.Clone(d.Request.AcceptLoss)
 	fills := slices.Clone(d.missing.Rebuild)
 	for _, l := range d.Plan.Undecided() {
 		switch l.Needs.Setting {
 		case changeplan.Accept:
 			given.Accept = true
 		case changeplan.AcceptLoss:
-			acceptLoss = append(acceptLoss, l.Needs.Of)
+			given.AcceptLoss = union(given.AcceptLoss, []string{l.Needs.Of})
 		case changeplan.Drop:
 			given.Drop = union(given.Drop, []string{l.Needs.Of})
 		case changeplan.FromInput, changeplan.Rebuild:
@@ -233,7 +219,7 @@ func (d *Decision) amended() plan.Migration {
 			}
 		}
 	}
-	return d.migration(d.suggester().Filling(given, d.Resolution, fills), acceptLoss)
+	return d.Change.MigrationOf(d.Change.Suggester().Filling(given, d.Resolution, fills))
 }
 
 // keptByDecision returns the user's names of the states that keep their rows only because of a decision. The inexact ones
@@ -275,7 +261,7 @@ func (d *Decision) tablesWithNewColumns() (tables []string) {
 
 // lossyFills names the fills that lose history, repeat results or give a new state what was deleted.
 func (d *Decision) lossyFills() (names []string) {
-	m := d.migration(d.decisions, nil)
+	m := d.Change.MigrationOf(d.decisions)
 	for _, l := range d.Plan.Losses {
 		repeats := l.What == changeplan.Repeated && slices.Contains(slices.Concat(m.Rebuild, m.Backfill), l.Name)
 		isUndone := l.What == changeplan.Unreproduced && slices.Contains(m.Backfill, l.Name)

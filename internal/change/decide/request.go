@@ -88,7 +88,7 @@ func (q Request) decisions(was, is plan.Definition, stored []state.Schema) (plan
 	d := plandiff.Decisions{
 		Accept: q.Accept, Rename: map[string]string{}, Sources: map[string]string{}, Rebuild: q.Rebuild,
 		RebuildAll: q.RebuildAll, Backfill: q.Backfill, Drop: q.Drop, FromInput: q.FromInput, Convert: q.convert,
-		DropFields: q.DropFields, StartEmpty: q.StartEmpty, FillsQueries: q.fillsQueries,
+		DropFields: q.DropFields, StartEmpty: q.StartEmpty, FillsQueries: q.fillsQueries, AcceptLoss: q.AcceptLoss,
 	}
 	for _, names := range []*[]string{&d.Rebuild, &d.Backfill, &d.StartEmpty} {
 		*names = plandiff.WithSinkStates(&is, *names)

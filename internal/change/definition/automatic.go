@@ -26,17 +26,21 @@ func (c *Change) ResolveAutomatically(given plandiff.Decisions) (plandiff.Decisi
 	return d, r, err
 }
 
+// Suggester returns the plandiff.Suggester of the change.
+func (c *Change) Suggester() plandiff.Suggester {
+	return plandiff.Suggester{Was: c.Was, Is: c.Is, Stored: c.WithAbsentCopies()}
+}
+
 // withFills adds to the given decisions those that fill the views and sinks of a pipeline in SQL that are new or changed.
 // The resolution is nil unless they settle the change.
 func (c *Change) withFills(given plandiff.Decisions) (plandiff.Decisions, *plandiff.Resolution) {
 	given.Recopy = true
-	stored := c.WithAbsentCopies()
-	filled, byFills := plandiff.Complete(c.Was, c.Is, stored, given, false, c.mayFill)
+	filled, byFills := c.Suggester().Complete(given, false, c.mayFill)
 	if byFills != nil && !c.expectedFills(byFills, filled).NeedsInput() {
 		return filled, byFills
 	}
 	// A view that has only been renamed keeps its rows, if that avoids reading the input again.
-	renamed, byRenames := plandiff.Complete(c.Was, c.Is, stored, given, true, c.mayFill)
+	renamed, byRenames := c.Suggester().Complete(given, true, c.mayFill)
 	if byRenames == nil {
 		return filled, byFills
 	}

@@ -117,10 +117,10 @@ func (c *Change) gainOf(queries []*plan.Relation) (g Gain, err error) {
 	if rebuilt.Plan, err = c.keepingQueries(names); err != nil {
 		return Gain{}, err
 	}
-	is := rebuilt.withSuccessors(Of(rebuilt.Plan))
+	rebuilt.Is = rebuilt.withSuccessors(Of(rebuilt.Plan))
 	isAny := func(*plandiff.Difference) bool { return true }
-	d, r := plandiff.Complete(c.Was, is, c.WithAbsentCopies(), plandiff.Decisions{Rebuild: names}, false, isAny)
-	m := plan.Migration{Rebuild: plandiff.UserNames(&is, slices.Concat(names, d.Fill))}
+	d, r := rebuilt.Suggester().Complete(plandiff.Decisions{Rebuild: names}, false, isAny)
+	m := plan.Migration{Rebuild: plandiff.UserNames(&rebuilt.Is, slices.Concat(names, d.Fill))}
 	g.Remedy = remedy.Migrate(changeplan.FlagsOf(&m)...)
 	if r == nil {
 		return g, nil

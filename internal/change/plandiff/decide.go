@@ -28,6 +28,8 @@ type Decisions struct {
 	FromInput       bool              // rebuild and backfill from what the sources still hold
 	Drop            []string          // states and maps that the pipeline no longer writes, to be removed with their rows
 
+	// AcceptLoss names the sinks and states that may miss results or get them twice. It settles no difference.
+	AcceptLoss []string
 	// StartEmpty names those of Rebuild and Backfill that do without the input that has been read so far.
 	StartEmpty []string
 	// DropFields lists the fields of Go types whose stored values are deleted.

@@ -73,12 +73,9 @@ func (s Suggester) Filling(d Decisions, r *Resolution, states []string) Decision
 }
 
 // Complete adds to the given decisions what settles the open differences that settles selects: it fills their states. If
-// renames is set, it first renames those that look renamed. Its other arguments are those of Resolve.
-// It also returns their resolution, or nil if they are invalid or leave a difference open.
-func Complete(
-	was, is plan.Definition, stored []state.Schema, given Decisions, renames bool, settles func(*Difference) bool,
-) (Decisions, *Resolution) {
-	s := Suggester{Was: was, Is: is, Stored: stored}
+// renames is set, it first renames those that look renamed. It also returns their resolution, or nil if they are
+// invalid or leave a difference open.
+func (s Suggester) Complete(given Decisions, renames bool, settles func(*Difference) bool) (Decisions, *Resolution) {
 	for d := given.clone(); ; {
 		r, err := s.resolve(d)
 		if err != nil {

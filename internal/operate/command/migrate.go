@@ -180,14 +180,14 @@ func (f *migrateFlags) print(w io.Writer, t *datadir.Target, m *migrate.Result) 
 	case f.format == formatPlan:
 		return printPlan(w, t.Plan.Speller(), m)
 	case f.format == FormatTable && f.internals:
-		_, err := io.WriteString(w, migrate.Report(m.Rows()))
+		_, err := io.WriteString(w, stepReport(stepRows(m)))
 		return err
 	case f.format == FormatTable:
 		_, err := io.WriteString(w, m.Plan.Table())
 		return err
 	}
 	var table [][]value.Value
-	for _, r := range m.Rows() {
+	for _, r := range stepRows(m) {
 		table = append(table, []value.Value{noted(r.Action), noted(r.What), noted(r.Differs), noted(r.Was), noted(r.Is), noted(r.Means)})
 	}
 	return printRows(NewPrinter(f.format, w), migrationColumns, table)

@@ -1,4 +1,4 @@
-package migrate
+package command
 
 import (
 	"fmt"
@@ -6,16 +6,17 @@ import (
 	"unicode/utf8"
 
 	"github.com/tridentd/tridentd/internal/base/safetext"
+	"github.com/tridentd/tridentd/internal/change/migrate"
 	"github.com/tridentd/tridentd/internal/change/plandiff"
 )
 
-// Row describes a step of a migration, or a difference that needs a decision. Only Action and What are always set.
-type Row struct{ Action, What, Differs, Was, Is, Means string }
+// stepRow describes a step of a migration, or a difference that needs a decision. Only Action and What are always set.
+type stepRow struct{ Action, What, Differs, Was, Is, Means string }
 
-// Rows lists the steps, then the differences that no decision settles.
-func (m *Result) Rows() (rows []Row) {
+// stepRows lists the steps, then the differences that no decision settles.
+func stepRows(m *migrate.Result) (rows []stepRow) {
 	for _, s := range m.Steps {
-		row := Row{Action: s.Action, What: s.What(), Means: s.Means}
+		row := stepRow{Action: s.Action, What: s.What(), Means: s.Means}
 		if d := s.Difference; d != nil {
 			row.Differs = d.Aspect
 			row.Was = d.Was
@@ -30,7 +31,7 @@ func (m *Result) Rows() (rows []Row) {
 		if means == "" && len(d.States) > 0 {
 			means = "it changes the rows of " + strings.Join(d.States, ", ")
 		}
-		rows = append(rows, Row{"decide", d.Subject(), d.Aspect, d.Was, d.Is, means})
+		rows = append(rows, stepRow{"decide", d.Subject(), d.Aspect, d.Was, d.Is, means})
 	}
 	return rows
 }
@@ -40,22 +41,22 @@ const (
 	actionColumn = len(plandiff.ActionBackfill) + 2
 )
 
-// Report describes rows in lines that fit a terminal.
-func Report(rows []Row) string {
+// stepReport describes rows in lines that fit a terminal.
+func stepReport(rows []stepRow) string {
 	var b strings.Builder
 	indent := strings.Repeat(" ", actionColumn)
 	for _, r := range rows {
 		action, _, _ := strings.Cut(r.Action, " ") // What names the kind
-		wrap(&b, fmt.Sprintf("%-*s", actionColumn, action), strings.TrimSuffix(r.What+": "+r.Differs, ": "))
-		wrap(&b, indent+"was: ", r.Was)
-		wrap(&b, indent+"is:  ", r.Is)
-		wrap(&b, indent, r.Means)
+		wrapAfter(&b, fmt.Sprintf("%-*s", actionColumn, action), strings.TrimSuffix(r.What+": "+r.Differs, ": "))
+		wrapAfter(&b, indent+"was: ", r.Was)
+		wrapAfter(&b, indent+"is:  ", r.Is)
+		wrapAfter(&b, indent, r.Means)
 	}
 	return b.String()
 }
 
-// wrap writes text after a prefix, and continues at the same column where a line is full. It writes nothing for no text.
-func wrap(b *strings.Builder, prefix, text string) {
+// wrapAfter writes text after a prefix, and continues at the same column where a line is full. It writes nothing for no text.
+func wrapAfter(b *strings.Builder, prefix, text string) {
 	if text == "" {
 		return
 	}
