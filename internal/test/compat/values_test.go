@@ -239,7 +239,7 @@ func TestFinerTypeRebuildsTheTable(t *testing.T) {
 
 	w.edit(w.Pipeline, "numeric(9,1)", "numeric(9,2)")
 	_, refusal := w.exits(2, "migrate PIPELINE --rebuild listed")
-	w.expectTexts(refusal, "type of column price", "--rebuild all")
-	w.do("migrate PIPELINE --rebuild all")
+	w.expectTexts(refusal, "type of column price", "--rebuild listed --rebuild prices")
+	w.do("migrate PIPELINE --rebuild listed --rebuild prices")
 	w.expectRows("state listed", `{"id":1,"price":"1.26"}`)
 }
