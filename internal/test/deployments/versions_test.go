@@ -2,6 +2,7 @@ package deployments
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -68,7 +69,9 @@ func TestVersionReachesExactlyTheStatesAfterIt(t *testing.T) {
 	} {
 		text := s.refuses(build(step), `was none, is "2"`)
 		for _, state := range all {
-			if strings.Contains(text, "state "+state+": version") != slices.Contains(want, state) {
+			cause := regexp.MustCompile(`(?m)^  (state|each of states) ([^:]* )?` + regexp.QuoteMeta(state) + `\b[^:]*: version`)
+			isInternal := strings.HasSuffix(state, ".join") // the state after it stands for it
+			if cause.MatchString(text) != (slices.Contains(want, state) && !isInternal) {
 				t.Errorf("%s should affect %v: %s", step, want, text)
 			}
 		}
@@ -108,7 +111,7 @@ func TestVersionBeforeAnUpsertingSink(t *testing.T) {
 		return p
 	}
 	s.deploy(build(2, 1))
-	s.refuses(build(3, 10), `Rebuild: []string{"out.sink"}`)
+	s.refuses(build(3, 10), `Rebuild: []string{"out"}`)
 	s.deploy(build(3, 10, accept("a")))
 	out.expect(t, "2 30")
 	s.deploy(build(4, 100, rebuild("b", "out.sink")))

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -223,8 +224,10 @@ func counts(name string, rows *engine.State[int64]) engine.Stream[string] {
 func expectStates(t *testing.T, states []string, message string, output []string) {
 	t.Helper()
 	for _, name := range states {
-		if message != "" {
-			expectText(t, message, "state "+name+": in its ")
+		// The causes leave out joins and the end of a long list. The advised migration names those.
+		cause := regexp.MustCompile(`(?m)^  (state|each of states) ([^:]* )?` + regexp.QuoteMeta(name) + `\b[^:]*: in its `)
+		if message != "" && !cause.MatchString(message) {
+			expectText(t, message, `"`+name+`"`)
 		}
 		if !slices.ContainsFunc(output, func(l string) bool { return strings.HasPrefix(l, name+" ") }) {
 			t.Errorf("%s has no results", name)

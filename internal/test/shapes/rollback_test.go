@@ -31,7 +31,8 @@ func (s *service) rollBack(declare program, lost string) {
 	s.t.Helper()
 	message := s.refusal(declare)
 	command, _, _ := strings.Cut(message, "without a command")
-	expectText(s.t, strings.ToLower(command), lost+" loses its stored values")
+	loss := regexp.MustCompile(`loss: .* loses its stored values`).FindString(command)
+	expectText(s.t, strings.ToLower(loss), lost)
 	o := admin.MigrateOptions{Accept: strings.Contains(command, "MigrateOptions.Accept")}
 	for _, flag := range regexp.MustCompile(`MigrateOptions.DropFields ([\w.:]+)`).FindAllStringSubmatch(command, -1) {
 		o.DropFields = append(o.DropFields, flag[1])
