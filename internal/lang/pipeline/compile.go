@@ -136,6 +136,7 @@ func (p *Pipeline) compileFor(c plan.Choices) (*plan.Plan, error) {
 func (p *Pipeline) planFills(pl *plan.Plan) (err error) {
 	planner := vecop.FillPlanner{
 		Logical: p.Binder.Optimized, Stages: p.Binder.Stages, Catalog: &p.Binder.Catalog, Functions: p.functions,
+		Earlier: new(vecop.EarlierPlan),
 	}
 	pl.FillPlanner = planner
 	pl.RowFiller = planner

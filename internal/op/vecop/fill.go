@@ -1,11 +1,13 @@
 package vecop
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
@@ -24,6 +26,29 @@ type FillPlanner struct {
 	Stages    *stages.Graph // those of Logical; it is only read
 	Catalog   *catalog.Catalog
 	Functions *scalar.Functions // those that an earlier plan may call
+	Earlier   *EarlierPlan
+}
+
+// EarlierPlan remembers the stages of the encoded plan that FillPlanner.Inputs has read last. A change asks about the same
+// plan for each of its states. The zero value is ready for use.
+type EarlierPlan struct {
+	mu      sync.Mutex
+	encoded json.RawMessage
+	stages  *stages.Graph
+}
+
+func (e *EarlierPlan) read(encoded json.RawMessage, functions *scalar.Functions) (*stages.Graph, error) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.stages == nil || !bytes.Equal(e.encoded, encoded) {
+		logical, err := rel.Unmarshal(encoded, functions)
+		if err != nil {
+			return nil, err
+		}
+		e.encoded = encoded
+		e.stages = stages.Cut(logical)
+	}
+	return e.stages, nil
 }
 
 // States implements plan.FillPlanner.
@@ -139,11 +164,11 @@ func fillOf(g *stages.Graph, states []string) (stages.Fill, bool) {
 
 // Inputs implements plan.FillPlanner.
 func (v FillPlanner) Inputs(encoded json.RawMessage, states []string) (inputs []string, ok bool) {
-	logical, err := rel.Unmarshal(encoded, v.Functions)
+	g, err := v.Earlier.read(encoded, v.Functions)
 	if err != nil {
 		return nil, false
 	}
-	d, ok := fillOf(stages.Cut(logical), states)
+	d, ok := fillOf(g, states)
 	for _, x := range d.Stored {
 		inputs = append(inputs, x.State.Name)
 	}
