@@ -49,7 +49,11 @@ func Advice(offers []Offer, applied string, upgrades bool) phrase.Phrase {
 			lines = append(lines, "      "+line)
 		}
 		for _, o := range offers[1:] {
-			lines = append(lines, "  or "+o.action(s)+": "+o.summary())
+			line := "  or " + o.action(s) + ": " + o.summary()
+			if s.Language == phrase.Go && o.Args != nil && o.Declaration != "" { // a program may have no commands
+				line += "; without a command, declare `" + o.Declaration + "`"
+			}
+			lines = append(lines, line)
 		}
 		if slices.ContainsFunc(offers, func(o Offer) bool { return o.Declaration != "" }) && applied != "" {
 			lines = append(lines, "Declare it in place of the migration "+applied+", which has been applied.")

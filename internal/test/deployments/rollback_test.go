@@ -57,7 +57,7 @@ func TestRollbackLosesOnlyTheNamedField(t *testing.T) {
 	s := newSite(t)
 	s.deploy(table(1, always(v1{cash{5}})))
 	s.deploy(table(2, always(v2{"gold", withPoints{6, 700}}), accept("tier")))
-	s.refuses(table(2, zero[v1]), "MigrateOptions.DropFields rows:tier", "rows:tier loses its stored values")
+	s.refuses(table(2, zero[v1]), `DropFields: []string{"rows:tier"}`, "rows:tier loses its stored values")
 	s.refuses(table(2, zero[v1], accept("back")), "field tier is removed")
 	s.refuses(table(2, zero[v1], dropFields("back", "rows:wallet")), "stores no field wallet that has been removed")
 	s.refuses(table(2, zero[v1], dropFields("back", "row:tier")), "did you mean rows?")
