@@ -5,10 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
 	"slices"
 
-	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/cdc"
@@ -92,28 +90,16 @@ func adoptState(ctx context.Context, db, from *pebblestate.DB, s state.Schema) e
 		return err
 	}
 	defer snap.Close() //nolint:errcheck // it only reads
-	return addTimers(ctx, db, timersOf(ctx, snap, s.Name))
-}
-
-func timersOf(ctx context.Context, snap *pebblestate.Snapshot, name string) iter.Seq2[pebblestate.Row, error] {
-	prefix := value.AppendKeyString(nil, name)
-	return snap.Scan(ctx, compute.TimersState, prefix, enc.PrefixEnd(prefix))
-}
-
-func addTimers(ctx context.Context, db *pebblestate.DB, timers iter.Seq2[pebblestate.Row, error]) error {
 	return loadWith(ctx, db, compute.TimersSchema(), func(own *pebblestate.Snapshot, put putRow) error {
-		if err := eachRow(own.Scan(ctx, compute.TimersState, nil, nil), put); err != nil {
-			return err
-		}
-		return eachRow(timers, put)
+		return eachRow(concat(own.Scan(ctx, compute.TimersState, nil, nil), indexRows(ctx, snap, compute.TimersState, s.Name)), put)
 	})
 }
 
 // putRow takes a row, whose bytes it does not keep.
 type putRow func(key, value []byte) error
 
-func eachRow(rows iter.Seq2[pebblestate.Row, error], f putRow) error {
-	for row, err := range rows {
+func eachRow(source rows, f putRow) error {
+	for row, err := range source {
 		if err == nil {
 			err = f(row.Key, row.Value)
 		}
@@ -271,7 +257,7 @@ func (r *correcting) moveTimers(own *pebblestate.Snapshot, name string, put putR
 	if err := eachRow(own.Scan(r.ctx, compute.TimersState, nil, nil), put); err != nil {
 		return err
 	}
-	return eachRow(timersOf(r.ctx, r.old, name), func(timer, empty []byte) error {
+	return eachRow(indexRows(r.ctx, r.old, compute.TimersState, name), func(timer, empty []byte) error {
 		wake, stored, err := compute.ParseTimerKey(timer)
 		if err != nil {
 			return err

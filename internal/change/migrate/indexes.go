@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"slices"
@@ -42,17 +43,16 @@ func (f *switchRows) updateIndex(index state.Schema) (writes []state.Write, _ er
 	}
 	var leaving, renamed []rows
 	for _, name := range f.leaving(index.Name) {
-		leaving = append(leaving, f.indexRows(f.was, index.Name, name))
+		leaving = append(leaving, indexRows(f.ctx, f.was, index.Name, name))
 	}
 	for _, name := range slices.Sorted(maps.Keys(f.Duplicates)) {
 		if !f.fills(name) {
-			old := f.Duplicates[name]
-			renamed = append(renamed, underName(f.indexRows(f.was, index.Name, old), old, name))
+			renamed = append(renamed, f.underName(index.Name, f.Duplicates[name], name))
 		}
 	}
 	for _, old := range slices.Sorted(maps.Keys(f.Rename)) {
 		if name := f.Rename[old]; !f.fills(name) && !slices.Contains(f.Thinned, name) {
-			renamed = append(renamed, underName(f.indexRows(f.was, index.Name, old), old, name))
+			renamed = append(renamed, f.underName(index.Name, old, name))
 		}
 	}
 	entering := concat(concat(renamed...), f.filledIndexRows(index.Name), f.thinnedIndexRows(index.Name))
@@ -93,14 +93,15 @@ func (f *switchRows) leaving(index string) []string {
 }
 
 // indexRows yields the rows that an index has for one state.
-func (f *switchRows) indexRows(snap *pebblestate.Snapshot, index, name string) rows {
+func indexRows(ctx context.Context, snap *pebblestate.Snapshot, index, name string) rows {
 	prefix := value.AppendKeyString(nil, name)
-	return snap.Scan(f.ctx, index, prefix, enc.PrefixEnd(prefix))
+	return snap.Scan(ctx, index, prefix, enc.PrefixEnd(prefix))
 }
 
-func underName(source rows, old, name string) rows {
+// underName yields the rows that an index has for a stored state, as those of the state that takes its rows.
+func (f *switchRows) underName(index, old, name string) rows {
 	lead := len(value.AppendKeyString(nil, old))
-	return mapped(source, func(row pebblestate.Row) (pebblestate.Row, error) {
+	return mapped(indexRows(f.ctx, f.was, index, old), func(row pebblestate.Row) (pebblestate.Row, error) {
 		row.Key = append(value.AppendKeyString(nil, name), row.Key[lead:]...)
 		return row, nil
 	})
@@ -110,7 +111,7 @@ func underName(source rows, old, name string) rows {
 func (f *switchRows) filledIndexRows(index string) rows {
 	var parts []rows
 	for _, s := range f.Filled {
-		parts = append(parts, f.indexRows(f.from(s.Name), index, s.Name))
+		parts = append(parts, indexRows(f.ctx, f.from(s.Name), index, s.Name))
 		if _, resent := f.Resend[s.Name]; resent && index == compute.TimersState {
 			parts = append(parts, timersAtOnce(s.Name, f.filledRows(s.Name)))
 		}
@@ -131,46 +132,32 @@ func cutoffRows(cutoffs plan.Cutoffs) rows {
 
 // thinnedIndexRows yields the rows that an index has for the thinned states, without the timers of deleted keys.
 func (f *switchRows) thinnedIndexRows(index string) rows {
-	return func(yield func(pebblestate.Row, error) bool) {
-		for _, name := range f.Thinned {
-			old := f.oldName(name)
-			for row, err := range underName(f.indexRows(f.was, index, old), old, name) {
-				stays := true
-				if err == nil && index == compute.TimersState {
-					stays, err = f.hasKeyOfTimer(name, row.Key)
-				}
-				if (stays || err != nil) && !yield(row, err) {
-					return
-				}
+	var parts []rows
+	for _, name := range f.Thinned {
+		parts = append(parts, mapped(f.underName(index, f.oldName(name), name), func(row pebblestate.Row) (pebblestate.Row, error) {
+			if index != compute.TimersState {
+				return row, nil
 			}
-		}
+			_, key, err := compute.ParseTimerKey(row.Key)
+			if err != nil {
+				return row, err
+			}
+			if _, exists, err := f.from(name).Get(f.ctx, name, key); err != nil || exists {
+				return row, err
+			}
+			return row, plan.ErrRowDeleted
+		}))
 	}
-}
-
-// hasKeyOfTimer reports whether the new rows of a state include the one that a timer belongs to.
-func (f *switchRows) hasKeyOfTimer(name string, timer []byte) (bool, error) {
-	_, key, err := compute.ParseTimerKey(timer)
-	if err != nil {
-		return false, err
-	}
-	_, exists, err := f.from(name).Get(f.ctx, name, key)
-	return exists, err
+	return concat(parts...)
 }
 
 // withoutStates yields the rows of an index that belong to none of the given states.
 func withoutStates(index rows, states []string) rows {
-	return func(yield func(pebblestate.Row, error) bool) {
-		for row, err := range index {
-			var name value.Value
-			if err == nil {
-				name, _, err = value.ViewKey(row.Key)
-			}
-			if err == nil && slices.Contains(states, name.Str()) {
-				continue
-			}
-			if !yield(row, err) {
-				return
-			}
+	return mapped(index, func(row pebblestate.Row) (pebblestate.Row, error) {
+		name, _, err := value.ViewKey(row.Key)
+		if err == nil && slices.Contains(states, name.Str()) {
+			err = plan.ErrRowDeleted
 		}
-	}
+		return row, err
+	})
 }

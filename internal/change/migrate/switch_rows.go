@@ -2,11 +2,13 @@ package migrate
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/sorting"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/runaway"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -148,13 +150,14 @@ func concat(parts ...rows) rows {
 	}
 }
 
+// mapped yields the converted rows of a source, without those for which convert returns plan.ErrRowDeleted.
 func mapped(source rows, convert func(pebblestate.Row) (pebblestate.Row, error)) rows {
 	return func(yield func(pebblestate.Row, error) bool) {
 		for row, err := range source {
 			if err == nil {
 				row, err = convert(row)
 			}
-			if !yield(row, err) {
+			if !errors.Is(err, plan.ErrRowDeleted) && !yield(row, err) {
 				return
 			}
 		}

@@ -1,7 +1,7 @@
 package migrate
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"slices"
 
@@ -14,7 +14,6 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/paging"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
-	"github.com/tridentd/tridentd/txstate"
 )
 
 // A batch finds the timer of a key by calling plan.Operator.Wake on its stored value. If an edit changes that result, the
@@ -71,76 +70,32 @@ func (f *filling) moveTimers(
 	schema.Name = from.State
 	row := paging.StoredRow(ctx, snap, from.State, from.State)
 	op := e.NewOperator().(plan.Retiming)
-	out := newTimedRows(into, moved.State)
+	values := fill.NewWriter(&f.env, into, moved.State)
+	timers := fill.NewWriter(&f.env, into, compute.TimersState)
 	for old, err := range (paging.Reader{Snapshot: snap, Schema: &schema}).Rows(ctx, state.Span{}, nil) {
 		if err != nil {
 			return err
 		}
 		row.Key, row.Value = old.Key, old.Value
 		val, wake, err := op.Retime(row, before)
+		if err == nil {
+			err = values.Write(ctx, state.Set, old.Key, val)
+		}
+		if err == nil && wake != plan.NoWake {
+			err = timers.Write(ctx, state.Set, compute.TimerKey(moved.State, wake, old.Key), nil)
+		}
 		if err != nil {
 			return err
 		}
-		if err := out.add(ctx, old.Key, val, wake); err != nil {
-			return err
-		}
 	}
-	return out.commit(ctx)
-}
-
-// timedRows writes the rows of one state and their timers to a staged store, in pieces.
-type timedRows struct {
-	db           *pebblestate.DB
-	rows, timers state.WriteSet
-	bytes        int
-}
-
-// timedPieceBytes is the size at which timedRows commits a piece.
-const timedPieceBytes = 1 << 20
-
-func newTimedRows(db *pebblestate.DB, name string) *timedRows {
-	return &timedRows{
-		db:     db,
-		rows:   state.WriteSet{State: name, Shards: make([][]state.Write, db.Shards())},
-		timers: state.WriteSet{State: compute.TimersState, Shards: make([][]state.Write, db.Shards())},
-	}
-}
-
-// add copies a row. wake may be plan.NoWake.
-func (w *timedRows) add(ctx context.Context, key, val []byte, wake int64) error {
-	w.put(&w.rows, bytes.Clone(key), append([]byte{}, val...))
-	if wake != plan.NoWake {
-		w.put(&w.timers, compute.TimerKey(w.rows.State, wake, key), []byte{})
-	}
-	if w.bytes < timedPieceBytes {
-		return nil
-	}
-	return w.commit(ctx)
-}
-
-func (w *timedRows) put(set *state.WriteSet, key, val []byte) {
-	shard := state.ShardOf(key, len(set.Shards))
-	set.Shards[shard] = append(set.Shards[shard], state.Write{Op: state.Set, Key: key, Value: val})
-	w.bytes += len(key) + len(val)
-}
-
-func (w *timedRows) commit(ctx context.Context) error {
-	piece := *w
-	*w = *newTimedRows(w.db, w.rows.State)
-	for _, writes := range slices.Concat(piece.rows.Shards, piece.timers.Shards) {
-		slices.SortFunc(writes, func(a, b state.Write) int { return bytes.Compare(a.Key, b.Key) })
-	}
-	_, last := w.db.Ledger()
-	sets := []*state.WriteSet{&piece.timers, &piece.rows}
-	entry := txstate.Entry{Txid: last + 1, Semantics: txstate.CurrentSemantics}
-	return w.db.Commit(ctx, []pebblestate.Commit{{Entry: entry, Sets: sets}})
+	return cmp.Or(values.Flush(ctx), timers.Flush(ctx))
 }
 
 // withMovedTimers replaces the timers of the states in Edits.Timers, among those that the switch writes.
 func (f *switchRows) withMovedTimers(timers rows) rows {
 	parts := []rows{withoutStates(timers, f.Timers)}
 	for _, name := range f.Timers {
-		parts = append(parts, f.indexRows(f.from(name), compute.TimersState, name))
+		parts = append(parts, indexRows(f.ctx, f.from(name), compute.TimersState, name))
 	}
 	return concat(parts...)
 }
