@@ -298,7 +298,7 @@ func (m *migration) edits(r *resolution) Edits {
 		Plan: definition.PlanFor(m.Plan.Sum(), is), Schemas: r.Schemas, Retimed: r.Retimed,
 		Rename: r.Renames(), Sources: r.SourceRenames(), Build: exec.Build(),
 		Filled: copies.Filled, Drop: slices.Concat(copies.Dropped, r.Dropped()), Duplicates: r.Duplicates,
-		Private: compute.PrivateStates(m.Plan), Resend: resends(r.Resolution), Change: r.Plan, Beneath: r.beneath,
+		Private: compute.PrivateStates(m.Plan), Resend: resends(r), Change: r.Plan, Beneath: r.beneath,
 	}
 	for _, s := range copies.Filled {
 		e.Private[s.Name] = true

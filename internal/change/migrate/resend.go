@@ -2,9 +2,12 @@ package migrate
 
 import (
 	"bytes"
+	"cmp"
 	"iter"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/op/updating"
+	"github.com/tridentd/tridentd/internal/op/upsert"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/query"
@@ -14,6 +17,8 @@ import (
 // Resend describes the fill of an operator's state whose keys all get a timer at plan.WakeAtOnce.
 type Resend struct {
 	Deletes bool // the old rows are merged in, so that obsolete ones are deleted
+	// KeepsClosed exempts the rows of closed windows in the state of an upsert from that deletion.
+	KeepsClosed bool
 	// Merge returns the value of a key, given the old and the new one. Either can be nil.
 	Merge func(was, is []byte) ([]byte, error)
 	// FormerKey and NewKey are set if the key gains columns or gets a wider type. FormerKey returns the old key for a
@@ -40,20 +45,36 @@ func (r Resend) respelled(was, is []byte) ([]byte, error) {
 	return old, nil
 }
 
-// obsoleteKey returns the key under which a row of the old state waits for its deletion. ok is false if it needs none.
-func (f *switchRows) obsoleteKey(r Resend, name string, old pebblestate.Row) (key []byte, ok bool, err error) {
-	key = old.Key
+// obsolete returns a row of the old state as it waits for its deletion, or plan.ErrRowDeleted if it needs none.
+func (f *switchRows) obsolete(r Resend, name string, old pebblestate.Row) (row pebblestate.Row, err error) {
+	row.Key = old.Key
 	if r.NewKey != nil {
-		if key, err = r.NewKey(old.Value); err != nil || len(key) == 0 {
-			return nil, false, err
+		if row.Key, err = r.NewKey(old.Value); err != nil || len(row.Key) == 0 {
+			return row, cmp.Or(err, plan.ErrRowDeleted)
 		}
 	}
-	now, stays, err := f.from(name).Get(f.ctx, name, key)
-	if err != nil || !stays {
-		return key, true, err
+	now, stays, err := f.from(name).Get(f.ctx, name, row.Key)
+	if err == nil && stays {
+		row.Key, err = r.respelled(old.Value, now)
+		stays = row.Key == nil
+	} else if err == nil && r.KeepsClosed {
+		stays, err = f.isClosed(name, old.Value)
 	}
-	key, err = r.respelled(old.Value, now)
-	return key, key != nil, err
+	if err != nil || stays {
+		return row, cmp.Or(err, plan.ErrRowDeleted)
+	}
+	row.Value, err = r.Merge(old.Value, nil)
+	return row, err
+}
+
+// isClosed reports whether a value in the old state of an upsert has the row of a closed window.
+func (f *switchRows) isClosed(name string, val []byte) (bool, error) {
+	identity, err := upsert.Identity(val)
+	if len(identity) == 0 { // an earlier migration has found it obsolete
+		return false, err
+	}
+	copied, isCopied, err := f.was.Get(f.ctx, plan.RoleInputs.Of(f.oldName(name)), identity)
+	return !isCopied || updating.IsFinal(copied), err
 }
 
 // The old values of a sink's filled rows are read together, because each read is a round trip if the slots of a cluster
@@ -130,44 +151,34 @@ func (f *switchRows) mergedPiece(r Resend, oldName string, piece []resentRow) ro
 	}
 }
 
-// mergedRow merges a filled row with the value of its former key, which may be nil.
+// mergedRow merges a filled row with the value of its former key, unless that is nil or has belonged to another row.
 func (r Resend) mergedRow(was []byte, row pebblestate.Row) (_ pebblestate.Row, err error) {
-	if was, err = r.ownValue(was, row); err == nil {
-		row.Value, err = r.Merge(was, row.Value)
+	if r.FormerKey != nil && was != nil {
+		key, keyErr := r.NewKey(was)
+		spelling, err := r.respelled(was, row.Value)
+		if err := cmp.Or(keyErr, err); err != nil {
+			return row, err
+		}
+		if !bytes.Equal(key, row.Key) || spelling != nil {
+			was = nil
+		}
 	}
+	row.Value, err = r.Merge(was, row.Value)
 	return row, err
 }
 
-// ownValue returns the value of a filled row's former key, or nil if that belonged to another row.
-func (r Resend) ownValue(was []byte, row pebblestate.Row) ([]byte, error) {
-	if r.FormerKey == nil || was == nil {
-		return was, nil
-	}
-	if key, err := r.NewKey(was); err != nil || !bytes.Equal(key, row.Key) {
-		return nil, err
-	}
-	if key, err := r.respelled(was, row.Value); err != nil || key != nil {
-		return nil, err
-	}
-	return was, nil
-}
-
-// filledRows yields the rows that a filled state gets.
+// filledRows yields the rows that a filled state gets. For that of a sink, those that only the old one has come last.
 func (f *switchRows) filledRows(name string) rows {
-	if r, resent := f.Resend[name]; resent {
-		return f.merged(r, name)
-	}
-	return f.scan(f.from(name), name)
-}
-
-// merged yields the new keys of a state, and then those that only the old one has.
-func (f *switchRows) merged(r Resend, name string) rows {
 	filled := f.scan(f.from(name), name)
+	r, resent := f.Resend[name]
+	if !resent {
+		return filled
+	}
 	if !r.Deletes {
 		return mapped(filled, func(row pebblestate.Row) (pebblestate.Row, error) { return r.mergedRow(nil, row) })
 	}
 	oldName := f.oldName(name)
-	return func(yield func(pebblestate.Row, error) bool) {
+	merged := func(yield func(pebblestate.Row, error) bool) {
 		for piece, err := range r.resentPieces(filled) {
 			if err != nil {
 				yield(pebblestate.Row{}, err)
@@ -179,22 +190,9 @@ func (f *switchRows) merged(r Resend, name string) rows {
 				}
 			}
 		}
-		for row, err := range f.scan(f.was, oldName) {
-			obsolete := false
-			if err == nil {
-				row.Key, obsolete, err = f.obsoleteKey(r, name, row)
-			}
-			if err == nil && !obsolete {
-				continue
-			}
-			if err == nil {
-				row.Value, err = r.Merge(row.Value, nil)
-			}
-			if !yield(row, err) {
-				return
-			}
-		}
 	}
+	obsolete := func(old pebblestate.Row) (pebblestate.Row, error) { return f.obsolete(r, name, old) }
+	return concat(merged, mapped(f.scan(f.was, oldName), obsolete))
 }
 
 // timersAtOnce yields a timer for the key of each row of a state.

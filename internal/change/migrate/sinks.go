@@ -17,20 +17,24 @@ import (
 // the next batch write the difference. That batch is recorded, delivered and replayed like any other.
 
 // resends returns the edits for the sinks whose states are filled, by state.
-func resends(r *plandiff.Resolution) map[string]Resend {
+func resends(r *resolution) map[string]Resend {
 	all := map[string]Resend{}
 	for _, s := range r.Resends {
 		convert := rowConverter(s.Written, s.Columns)
 		merge := func(was, is []byte) ([]byte, error) {
-			if s.Forgets && is == nil && updating.IsFinal(was) { // it may only have expired, so it is not deleted
+			if s.KeepsClosed && is == nil && updating.IsFinal(was) { // it may only have expired, so it is not deleted
 				is = was
 			}
 			return updating.ResendConverted(was, is, convert)
 		}
-		if s.Upserts {
+		switch {
+		case s.Upserts && s.Written == nil && r.Change.Was.State(r.OldName(s.State)) != nil:
+			// Its destination may have any of the filled rows, so one that leaves in the next batch is deleted.
+			merge = func(_, is []byte) ([]byte, error) { return upsert.Resend(is, is, rowConverter(nil, nil)) }
+		case s.Upserts:
 			merge = func(was, is []byte) ([]byte, error) { return upsert.Resend(was, is, convert) }
 		}
-		resend := Resend{Deletes: s.Written != nil, Merge: merge}
+		resend := Resend{Deletes: s.Written != nil, KeepsClosed: s.KeepsClosed && s.Upserts, Merge: merge}
 		if s.FormerKey != nil {
 			resend.FormerKey = keyMaker(s.Columns, s.FormerKey, appendAsStored)
 			resend.NewKey = keyMaker(s.Written, s.Key, appendAsStored)

@@ -62,7 +62,7 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 	roles := was.Roles.With(is.Roles)
 	was.Roles = roles // its states may get the new names
 	r := &resolver{was: was, is: is, roles: roles, stored: stored, d: d, out: &Resolution{Roles: roles}}
-	if err := r.editMaps(); err != nil {
+	if err := cmp.Or(r.checkLostKeys(), r.editMaps()); err != nil {
 		return nil, err
 	}
 	r.followParts()

@@ -1,8 +1,12 @@
 package plandiff
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -22,8 +26,8 @@ type Resend struct {
 	// Respelled says that the key of a record may keep its value and get another text, because JSON has a decimal in
 	// quotes. FormerKey and Key are then set too.
 	Respelled bool
-	// Forgets is the result of the function Forgets for its state.
-	Forgets bool
+	// KeepsClosed says that the rows of closed windows are not deleted, because the fill may lack those that have expired.
+	KeepsClosed bool
 }
 
 // Forgets reports whether the state of a view or a sink drops the rows of closed windows after their retention.
@@ -38,12 +42,6 @@ func Forgets(d *plan.Definition, name string) bool {
 // mayLackRows reports whether the destination of a sink can have windows that its old or its new state lacks.
 func (r *resolver) mayLackRows(was, is *plan.QuerySink) bool {
 	return is.State != "" && (Forgets(&r.is, is.State) || was.State != "" && Forgets(&r.was, was.State))
-}
-
-// knowsClosedRows reports whether both states of a sink say which rows are those of closed windows. The others can then
-// be deleted.
-func (r *resolver) knowsClosedRows(was, is *plan.QuerySink) bool {
-	return !is.Upserts && Forgets(&r.was, was.State) && Forgets(&r.is, is.State)
 }
 
 // sinkWith returns the sink whose rows a state holds, or nil.
@@ -117,13 +115,13 @@ func (r *resolver) compareSinks() {
 			d.IsOfUpgrade = isOutdated
 			d.Aspect = "its query has changed, and it appends its rows"
 			d.Means = "those that it has written will stay, and the new query will apply only to later input"
+			if was.Upserts {
+				d.Means += ". So a partial result stays unless a later row has its key, as when its session merges with an earlier one"
+			}
 		case changed && r.mayLackRows(was, &s):
 			d.IsOfUpgrade = isOutdated
 			d.Aspect = "its query has changed, and its destination has windows that the pipeline may have forgotten"
-			d.Means = "the next batch will write the windows that the pipeline still has, and the others will stay as they are"
-			if s.Upserts {
-				d.Means += ". So will rows that the new query excludes, even the partial ones of open windows"
-			}
+			d.Means = "the next batch will write the windows that the pipeline still has, and other closed ones will stay as they are"
 		case changed && was.State == "", !deletable:
 			d.Aspect = "the rows that it has written cannot be deleted, because they were appended, or had another key or other columns"
 			d.Means = "they will stay, and the next batch will write all rows; to avoid that, give the sink a new name and a new destination"
@@ -139,6 +137,21 @@ func (r *resolver) compareSinks() {
 		}
 		r.out.Differences = append(r.out.Differences, d)
 	}
+}
+
+// checkLostKeys refuses a sink that has upserted into a table, and would insert into it. The table's key would reject
+// the new rows, or the results that replace partial ones.
+func (r *resolver) checkLostKeys() error {
+	for _, s := range r.is.Sinks {
+		was, key := r.was.Sink(s.Name), r.was.SinkForms[s.Name].Key
+		if was == nil || !was.Upserts || was.Destination != s.Destination || key == nil || r.is.SinkForms[s.Name].Key != nil {
+			continue
+		}
+		return phrase.NewError(batch.Permanent, batch.CodePlanChanged, "open",
+			fmt.Errorf("sink %s has replaced the rows of its table by their key, and would insert rows without one", s.Name),
+			phrase.Of("give it the option key = '%s', or another table", strings.Join(key, ", ")))
+	}
+	return nil
 }
 
 // followSharedTables also fills each unchanged sink that writes to the same table as a filled sink. The filled sink may
@@ -211,7 +224,8 @@ func (r *resolver) written(s *plan.QuerySink) (columns []state.Column, deletable
 	case was.Destination != s.Destination:
 		return nil, true
 	case was.State == "" || was.Upserts != s.Upserts:
-	case was.Query != s.Query && r.mayLackRows(was, s) && !r.knowsClosedRows(was, s):
+	case Forgets(&r.is, s.State) && !Forgets(&r.was, was.State): // nothing says which of its rows are of closed windows
+	case !s.Upserts && Forgets(&r.was, was.State) && !Forgets(&r.is, s.State):
 	case s.Upserts: // a delete needs only the key
 		columns, deletable = was.Columns, slices.EqualFunc(stored.Key, is.Key, sameOrWider) || was.Query == s.Query && coversKey(stored.Key, is.Key)
 	case slices.EqualFunc(was.Columns, s.Columns, sameOrWider):
@@ -266,8 +280,9 @@ func (r *resolver) resend() {
 		if !slices.Contains(r.out.Filled, s.State) {
 			continue
 		}
-		resend := Resend{QuerySink: s, Forgets: Forgets(&r.is, s.State)}
-		if !resend.Forgets || !s.Upserts { // otherwise a row that the fill lacks may only have expired
+		resend := Resend{QuerySink: s, KeepsClosed: Forgets(&r.is, s.State) || Forgets(&r.was, s.State)}
+		mayLackInput := r.d.FromInput || slices.Contains(r.d.StartEmpty, s.Name) || r.covers(r.d.StartEmpty, s.State)
+		if !resend.KeepsClosed || !s.Upserts || !mayLackInput { // otherwise even an open window may have its only copy there
 			resend.Written, _ = r.written(&s)
 		}
 		if was := r.was.State(s.State); s.Upserts && resend.Written != nil && was != nil {

@@ -60,6 +60,20 @@ func Written(val []byte) ([]byte, error) {
 	return row, nil
 }
 
+// Identity returns the identity of the current row in a value, as AppendIdentified got it. It is empty if there is none.
+func Identity(val []byte) ([]byte, error) {
+	_, val, _ = splitResend(val)
+	var x index.Index
+	o := Operator{identified: opstate.Map{Order: greatestFirst{}, Counted: true}}
+	if err := cmp.Or(o.open(&x, val), x.Err()); err != nil {
+		return nil, err
+	}
+	if e, ok := o.identified.Front(); ok {
+		return enc.NewReader(e.Key).Bytes(), nil
+	}
+	return nil, nil
+}
+
 // Settled is Written, but returns no row for a value of Resend.
 func Settled(val []byte) ([]byte, error) {
 	if _, _, pending := splitResend(val); pending {
