@@ -2,6 +2,7 @@ package plan
 
 import (
 	"encoding/json"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/base/value"
 )
@@ -38,6 +39,8 @@ type Layout struct {
 	Origins []ColumnOrigin
 	// Widened has, for each side of such an operator, the positions in a row at which integers become decimals.
 	Widened [2][]int
+	// Delay is how much later an operator releases its results. Unless KeepsBytes is set, its times move by as much.
+	Delay time.Duration
 	// WasScales and IsScales say where a view has the scales of its numbers.
 	WasScales, IsScales Scales
 }
@@ -72,8 +75,11 @@ func (l *Layout) KeepsPositions() bool {
 			return false
 		}
 	}
-	return l.WasScales == l.IsScales && !l.Widens()
+	return l.WasScales == l.IsScales && !l.Widens() && l.Delay == 0
 }
+
+// KeepsColumns reports whether an operator without Origins needs its rows converted, although they keep their columns.
+func (l *Layout) KeepsColumns() bool { return l.Widens() || l.Origins == nil && l.Delay != 0 }
 
 // Widens reports whether Widened has any position.
 func (l *Layout) Widens() bool { return len(l.Widened[0])+len(l.Widened[1]) > 0 }

@@ -83,6 +83,10 @@ func (c *comparison) operators(was, is rel.Operator) (k plan.Continuation, ok bo
 	if was == nil || is == nil || settingsOf(was) != settingsOf(is) {
 		return k, false
 	}
+	delay, ok := c.delay(was, is)
+	if !ok {
+		return k, false
+	}
 	switch is := is.(type) {
 	case *rel.View:
 		k, ok = c.view(was.(*rel.View), is)
@@ -90,11 +94,14 @@ func (c *comparison) operators(was, is rel.Operator) (k plan.Continuation, ok bo
 		k, ok = c.aggregate(was.(*rel.Aggregate), is)
 		ok = ok && c.sameKeys(was, is)
 	default:
-		if c.sameKeys(was, is) && slices.EqualFunc(c.was.storedBy(was), c.is.storedBy(is), storedAlike) {
+		ok = c.sameKeys(was, is) && slices.EqualFunc(c.was.storedBy(was), c.is.storedBy(is), storedAlike)
+		if ok {
 			k.Widened, ok = c.widened(was, is)
-			k.KeepsBytes = ok && c.was.onlyWaits(was) && c.is.onlyWaits(is)
+			_, ranks := is.(*rel.TopN) // it computes its times from its keys
+			k.KeepsBytes = ok && (c.was.onlyWaits(was) && c.is.onlyWaits(is) || ranks && delay != 0 && !k.Widens())
 		}
 	}
+	k.Delay = delay
 	if c.was.rows[was].digest != c.is.rows[is].digest {
 		k.Changes = append(k.Changes, "it takes other rows")
 	}

@@ -30,6 +30,7 @@ type version struct {
 	kinds   map[rel.ColumnID]vec.Kind
 	columns map[rel.ColumnID]term
 	rows    map[rel.Node]term
+	waits   map[rel.Node]waits
 	outputs []output
 }
 
@@ -48,6 +49,7 @@ func newVersion(p *rel.Plan, renamed map[string]string) *version {
 		fieldOf: map[rel.ColumnID]field{}, declared: map[field]sqlfunc.Declaration{},
 		nullsEdited: map[field]bool{}, editedEnums: map[string]string{},
 		kinds: map[rel.ColumnID]vec.Kind{}, columns: map[rel.ColumnID]term{}, rows: map[rel.Node]term{},
+		waits: map[rel.Node]waits{},
 	}
 	decoded := map[rel.ColumnID]rel.Column{}
 	for _, n := range v.nodes {
@@ -161,6 +163,7 @@ func (v *version) timeOf(n rel.Node) term {
 
 func (v *version) describeStep(step rel.RowStep) {
 	before := v.rows[step.Own().From]
+	v.waits[step] = v.waits[step.Own().From]
 	if p, ok := step.(*rel.Project); ok {
 		v.rows[step] = before
 		for i, into := range p.Into {
@@ -181,6 +184,7 @@ func (v *version) describeOperator(op rel.Operator) {
 		v.operators[x.State.Name] = op
 	}
 	v.describeResults(op)
+	v.noteWaits(op)
 	var parts []term
 	for _, in := range x.Inputs {
 		parts = append(parts, combine(fmt.Sprint("side ", in.Side), v.rows[in.From]))
@@ -352,12 +356,12 @@ func (v *version) arguments(op rel.Operator, i int, describe func(*scalar.Expr) 
 	return oneOf(paths)
 }
 
-// intervalOf describes the bounds of an interval join. An edit of them changes its results, but it can keep its rows.
+// intervalOf describes how long an operator waits. An edit of that changes its results, but it can keep its rows.
 func intervalOf(op rel.Operator) string {
 	if j, ok := op.(*rel.Join); ok && j.Interval() {
 		return textOf(j.Within, j.Between)
 	}
-	return ""
+	return textOf(closesOf(op))
 }
 
 // settingsOf describes the kind of an operator, and those of its settings that name no column and must not change.
@@ -365,7 +369,7 @@ func settingsOf(op rel.Operator) string {
 	var own []any
 	switch op := op.(type) {
 	case *rel.Aggregate:
-		own = []any{op.Total, op.Closes}
+		own = []any{op.Total, op.Closes != nil}
 		if op.Windows != nil { // their retention changes no result
 			own = append(own, op.Windows.Shape.String())
 		}
@@ -375,9 +379,9 @@ func settingsOf(op rel.Operator) string {
 			own = append(own, op.Between)
 		}
 	case *rel.TopN:
-		own = []any{op.Order.Descending, op.Rows, op.Offset, op.Ranking, op.Spaced, op.Closes}
+		own = []any{op.Order.Descending, op.Rows, op.Offset, op.Ranking, op.Spaced, op.Closes != nil}
 	case *rel.Over:
-		own = []any{op.Order.Descending, op.Rows, op.Range, op.Closes}
+		own = []any{op.Order.Descending, op.Rows, op.Range, op.Closes != nil}
 	case *rel.Track:
 		own = []any{op.ByTimer, op.Required, op.KeepsCodes}
 	case *rel.StateLookup:

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/change/definition"
+	"github.com/tridentd/tridentd/internal/op/aggregate"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -100,10 +102,17 @@ func indexRows(ctx context.Context, snap *pebblestate.Snapshot, index, name stri
 
 // underName yields the rows that an index has for a stored state, as those of the state that takes its rows.
 func (f *switchRows) underName(index, old, name string) rows {
+	var delay time.Duration
+	for _, w := range f.Rewrites {
+		if w.Is.Rows.Name == name && index == compute.WindowsSchema().Name {
+			delay = w.Delay
+		}
+	}
 	lead := len(value.AppendKeyString(nil, old))
 	return mapped(indexRows(f.ctx, f.was, index, old), func(row pebblestate.Row) (pebblestate.Row, error) {
-		row.Key = append(value.AppendKeyString(nil, name), row.Key[lead:]...)
-		return row, nil
+		rest, err := aggregate.MoveWindow(row.Key[lead:], delay)
+		row.Key = append(value.AppendKeyString(nil, name), rest...)
+		return row, err
 	})
 }
 

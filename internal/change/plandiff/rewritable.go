@@ -55,7 +55,7 @@ func (w *Rewrite) isPossible() bool {
 		return true
 	case w.Reveals() && !w.Was.Has(plan.RoleSlides): // nothing can be filled from the rows of sessions anyway
 		return false
-	case w.Widens():
+	case w.KeepsColumns():
 		return slices.Equal(w.Was.Rows.Key, w.Is.Rows.Key) && len(w.Was.Companions) == len(w.Is.Companions)
 	case w.Origins == nil || w.Was.Has(plan.RoleInputs) != w.Is.Has(plan.RoleInputs):
 		return false
@@ -65,13 +65,13 @@ func (w *Rewrite) isPossible() bool {
 	return w.keepsKeys() && w.keepsCompanions() && w.keepsAccumulators()
 }
 
-// keepsKeys reports whether an aggregate has the same windows and keys. An integer may become a decimal, unless a
-// companion has timers or further rows under the key.
+// keepsKeys reports whether an aggregate has the same windows and keys. An integer may become a decimal and the
+// windows may move, unless a companion has timers or further rows under the key.
 func (w *Rewrite) keepsKeys() bool {
 	mayWiden := len(w.Was.Companions)+len(w.Is.Companions) == 0
 	fits := func(was, is state.Column) bool { return was.Type == is.Type || mayWiden && becomesDecimal(was, is) }
 	was, is := &w.Was.Rows, &w.Is.Rows
-	return windowText(was.Window) == windowText(is.Window) && slices.EqualFunc(was.Key, is.Key, fits)
+	return (mayWiden || w.Delay == 0) && windowText(was.Window) == windowText(is.Window) && slices.EqualFunc(was.Key, is.Key, fits)
 }
 
 func becomesDecimal(was, is state.Column) bool { return was.Type == "int" && is.Type == "decimal" }

@@ -82,7 +82,7 @@ func emptyCells(e *plan.Exchange, calls []aggfunc.Call) (all [][]byte, _ error) 
 
 func resultsStep(w *plandiff.Rewrite, cells *cellEdit) Step {
 	step := ofValues(&w.Is.Rows, cells.row)
-	if slices.EqualFunc(w.Was.Rows.Key, w.Is.Rows.Key, func(a, b state.Column) bool { return a.Type == b.Type }) {
+	if w.Delay == 0 && slices.EqualFunc(w.Was.Rows.Key, w.Is.Rows.Key, func(a, b state.Column) bool { return a.Type == b.Type }) {
 		return step
 	}
 	step.Row = func(key, val []byte) (widened, _ []byte, err error) {
@@ -93,7 +93,9 @@ func resultsStep(w *plandiff.Rewrite, cells *cellEdit) Step {
 			}
 			widened = value.AppendKey(widened, Widened(v, c.Type))
 		}
-		val, err = cells.row(val)
+		if widened, err = aggregate.MoveWindow(widened, w.Delay); err == nil {
+			val, err = cells.row(val)
+		}
 		return widened, val, err
 	}
 	return step

@@ -28,7 +28,7 @@ type Step struct {
 
 // Steps returns the steps of a rewrite. p is the plan after the migration.
 func Steps(w *plandiff.Rewrite, p *plan.Plan) ([]Step, error) {
-	if w.Widens() {
+	if w.KeepsColumns() {
 		writes := func(e *plan.Exchange) bool { return e.OwnState() != nil && e.OwnState().Schema.Name == w.Is.Rows.Name }
 		return wideningSteps(w, p.Exchanges[slices.IndexFunc(p.Exchanges, writes)].NewOperator())
 	}

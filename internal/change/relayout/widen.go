@@ -17,7 +17,8 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// wideningSteps converts the integers that plan.Layout.Widened lists. op is the operator after the migration.
+// wideningSteps converts the integers that plan.Layout.Widened lists, and applies plan.Layout.Delay. op is the operator
+// after the migration.
 func wideningSteps(w *plandiff.Rewrite, op plan.Operator) ([]Step, error) {
 	rows, index := &w.Is.Rows, w.Is.Companions[plan.RoleIndex]
 	keyColumns := len(rows.Key)
@@ -31,6 +32,7 @@ func wideningSteps(w *plandiff.Rewrite, op plan.Operator) ([]Step, error) {
 	case over.Rewriter:
 		edit := overEdit(op, w.Widened[0])
 		edit.KeyColumns = keyColumns
+		edit.Delay = w.Delay
 		values := ofValues(rows, func(val []byte) ([]byte, error) { return op.RewriteValue(edit, val) })
 		values.Packed = true
 		return []Step{values, ofIndex(func(key, val []byte) (_, _ []byte, _ error) { return op.RewriteIndexRow(edit, key, val) })}, nil

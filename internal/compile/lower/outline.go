@@ -172,6 +172,10 @@ func (o outliner) operator(n *algebra.Node) *Outlined {
 func fixedSettings(n *algebra.Node) algebra.Settings {
 	fixed := n.Settings
 	fixed.ShowsOpen = false
+	fixed.Reach = 0
+	if fixed.Closes != nil {
+		fixed.Closes = new(time.Duration)
+	}
 	if fixed.Between != nil {
 		fixed.Between = new([2]time.Duration)
 	}

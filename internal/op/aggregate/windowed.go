@@ -22,6 +22,15 @@ func AppendWindow(dst []byte, w *state.Window, start int64) []byte {
 	return dst
 }
 
+// MoveWindow returns a key that begins with a tumbling window, for the window that is later by some duration.
+func MoveWindow(key []byte, by time.Duration) ([]byte, error) {
+	if by == 0 {
+		return key, nil
+	}
+	start, rest, err := value.DecodeKey(key)
+	return append(value.AppendKeyTime(nil, start.Nanos()+int64(by)), rest...), err
+}
+
 // InstallWindowed is Install for tumbling and sliding windows. It returns a new exchange, which receives the changes
 // and must come before the exchange results in the plan. results has the index slot. It stores the rows that the new
 // exchange sends, and closes their windows as any other aggregate does. Each row begins with a head: see

@@ -2,6 +2,7 @@ package over
 
 import (
 	"slices"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/enc"
@@ -37,6 +38,8 @@ type Rewriter interface {
 // Edit converts the parts of a state whose values get other types.
 type Edit struct {
 	KeyColumns int
+	// Delay is the change of Sorting.Closes, by which the times in the state of a Timed move.
+	Delay time.Duration
 	// Row converts a whole row, and Arguments only the arguments of its functions.
 	Row, Arguments plan.RewriteValue
 	// Cell and Accumulator convert the result and the saved accumulator of the function at a position.
@@ -59,10 +62,20 @@ func (e *Edit) cells(stored []byte) ([]byte, error) {
 	return slices.Concat(cells...), err
 }
 
+// delayed moves the time with which a key or a value of a Timed begins.
+func (e *Edit) delayed(stored []byte) ([]byte, error) {
+	r := enc.NewReader(stored)
+	at := opstate.ReadTime(r)
+	return append(opstate.AppendTime(nil, at+int64(e.Delay)), r.Rest()...), r.Err()
+}
+
 // pastRow converts a value in the map of the rows that a Timed has emitted.
 func (e *Edit) pastRow(stored []byte) ([]byte, error) {
 	args, err := e.Arguments(stored[opstate.TimeSize:])
-	return slices.Concat(stored[:opstate.TimeSize], args), err
+	if err != nil {
+		return nil, err
+	}
+	return e.delayed(slices.Concat(stored[:opstate.TimeSize], args))
 }
 
 // appendAccumulators converts what frameValues.save has written.
@@ -87,14 +100,16 @@ func (o *Timed) SortValues() int { return max(len(o.sorting.Descending), 1) }
 func (o *Timed) RewriteValue(e *Edit, val []byte) ([]byte, error) {
 	r := enc.NewReader(val)
 	head := readTimeOverHeader(r)
-	out := head.append(nil)
-	for _, rewrite := range []plan.RewriteValue{e.Row, e.pastRow} {
-		saved, err := opstate.RewriteMap(r.Bytes(), rewrite)
-		if err != nil {
-			return nil, err
-		}
-		out = enc.AppendBytes(out, saved)
+	head.latest += int64(e.Delay) // the timer stays as it is, and is set again when it fires
+	waiting, err := opstate.RewriteEntries(r.Bytes(), e.delayed, e.Row)
+	if err != nil {
+		return nil, err
 	}
+	past, err := opstate.RewriteMap(r.Bytes(), e.pastRow)
+	if err != nil {
+		return nil, err
+	}
+	out := enc.AppendBytes(enc.AppendBytes(head.append(nil), waiting), past)
 	return e.appendAccumulators(out, &o.values, r)
 }
 
@@ -105,7 +120,11 @@ func (o *Timed) RewriteIndexRow(e *Edit, key, val []byte) (_, _ []byte, err erro
 			return nil, nil, err
 		}
 	}
-	return key, val, nil
+	_, row, err := opstate.SplitIndexKey(key, e.KeyColumns)
+	if err == nil && enc.NewReader(row).Uvarint() == 0 { // the map of the waiting rows
+		key, err = opstate.RewriteTailKey(key, e.KeyColumns, nil, e.delayed)
+	}
+	return key, val, err
 }
 
 // SortValues implements Rewriter.
