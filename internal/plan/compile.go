@@ -120,6 +120,7 @@ func (p *Plan) withStagesOf(other *Plan) *Plan {
 	q.Copies = other.Copies
 	q.Logical = other.Logical
 	q.Outline = other.Outline
+	q.SinkWindows = other.SinkWindows
 	q.Sources = make([]*Source, len(p.Sources))
 	for i, s := range p.Sources {
 		q.Sources[i] = new(*s)

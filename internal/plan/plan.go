@@ -82,6 +82,8 @@ type Computation struct {
 	Sinks []*Sink
 	// SinkTraits describes them further, by name.
 	SinkTraits map[string]SinkTraits
+	// SinkWindows has an entry for each sink with open windows, by name.
+	SinkWindows map[string]SinkWindows
 	// SinksAwaitWatermarks says that all their output is known to wait for a watermark. Only Plan.Period depends on it.
 	SinksAwaitWatermarks bool
 

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"context"
+	"time"
 
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/sink"
@@ -26,6 +27,18 @@ type Sink struct {
 	Division *Division
 	// BySlots says that they should. Otherwise the master delivers it.
 	BySlots bool
+}
+
+// SinkWindows describes a sink that forgets the rows of closed windows, so that its destination has their only copy.
+type SinkWindows struct {
+	// Column has a bound of each row's window, in a form that can be read from the destination. If there is no such
+	// column, all fields are zero.
+	Column string
+	// State names the aggregate that closes the windows.
+	State string
+	// IsStart says that the bound is the start. Otherwise the window closes when the watermark is Closes past the bound.
+	IsStart bool
+	Closes  time.Duration
 }
 
 // SinkTraits is what a pipeline shows about the destination of a sink.

@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
+	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/client/sqldb"
 	"github.com/tridentd/tridentd/sink"
 )
@@ -45,21 +46,22 @@ func (s *Sink) CountRows(ctx context.Context) (n int64, err error) {
 // Refill implements sink.Table in one transaction. It updates existing rows, so that other columns keep their values.
 // The sink needs a key.
 func (s *Sink) Refill(ctx context.Context, r sink.Refill) error {
-	return s.refillWith(ctx, r, refillHooks{})
+	return s.refillWith(ctx, sinkport.Refill{Refill: r, Bound: windowStart}, refillHooks{})
 }
 
 // refillHooks are optional steps in the transaction of a refill.
 type refillHooks struct {
 	// first runs before any row is written.
 	first func(*transaction) error
-	// inspect makes the refill a dry run. It gets the FROM and WHERE clauses of the rows that would be deleted.
-	inspect func(tx *transaction, gone string) error
+	// inspect makes the refill a dry run. It gets the FROM and WHERE clauses of the rows that would be deleted, and
+	// their arguments.
+	inspect func(tx *transaction, gone string, args []any) error
 }
 
 // errDryRun rolls back the transaction of a dry run.
 var errDryRun = errors.New("the refill was a dry run")
 
-func (s *Sink) refillWith(ctx context.Context, r sink.Refill, hooks refillHooks) error {
+func (s *Sink) refillWith(ctx context.Context, r sinkport.Refill, hooks refillHooks) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.claimed || s.out != nil {
@@ -78,7 +80,7 @@ func (s *Sink) refillWith(ctx context.Context, r sink.Refill, hooks refillHooks)
 	return nil
 }
 
-func (s *Sink) refill(ctx context.Context, tx *transaction, r sink.Refill, hooks refillHooks) error {
+func (s *Sink) refill(ctx context.Context, tx *transaction, r sinkport.Refill, hooks refillHooks) error {
 	if err := s.dialect.Lock(ctx, tx, s.lockName(), s.cfg.Timeout*2/3); err != nil {
 		return err
 	}
@@ -123,19 +125,19 @@ func (s *Sink) refill(ctx context.Context, tx *transaction, r sink.Refill, hooks
 		return err
 	}
 	gone := sqldb.Quote(s.cfg.Table) + " AS t WHERE NOT EXISTS (SELECT 1 FROM " + sqldb.Quote(kept) + " AS r WHERE " + same(&s.cfg, s.shape.columns) + ")"
-	if hooks.inspect != nil {
-		return cmp.Or(hooks.inspect(tx, gone), exec(drop), errDryRun)
-	}
 	var args []any
 	keepBefore := func(column string, nanos int64) {
 		args = append(args, time.Unix(0, nanos).UTC().Format("2006-01-02T15:04:05"))
 		gone += " AND t." + sqldb.QuoteColumn(column) + " >= " + s.dialect.Instant(len(args))
 	}
 	if r.Keep != sink.NoTimestamp {
-		keepBefore(windowStart, r.Keep)
+		keepBefore(r.Bound, r.Keep)
 	}
 	if r.KeepEnded != 0 {
 		keepBefore(windowEnd, r.KeepEnded)
+	}
+	if hooks.inspect != nil {
+		return cmp.Or(hooks.inspect(tx, gone, args), exec(drop), errDryRun)
 	}
 	if err := exec("DELETE FROM "+gone, args...); err != nil {
 		return fmt.Errorf("removing rows that the state does not have: %w", err)

@@ -20,17 +20,17 @@ var (
 func (abilities) OverwritesLastBatch() {}
 
 // Replace implements sinkport.Replacer.
-func (s abilities) Replace(ctx context.Context, r sink.Refill) error {
+func (s abilities) Replace(ctx context.Context, r sinkport.Refill) error {
 	return s.replaceRows(ctx, r, refillHooks{})
 }
 
 // ExtraKeys implements sinkport.Replacer.
-func (s abilities) ExtraKeys(ctx context.Context, r sink.Refill, found func(key string)) error {
-	inspect := func(tx *transaction, gone string) error { return s.selectKeys(ctx, tx, gone, found) }
+func (s abilities) ExtraKeys(ctx context.Context, r sinkport.Refill, found func(key string)) error {
+	inspect := func(tx *transaction, gone string, args []any) error { return s.selectKeys(ctx, tx, gone, args, found) }
 	return s.replaceRows(ctx, r, refillHooks{inspect: inspect})
 }
 
-func (s *Sink) replaceRows(ctx context.Context, r sink.Refill, hooks refillHooks) error {
+func (s *Sink) replaceRows(ctx context.Context, r sinkport.Refill, hooks refillHooks) error {
 	rows := r.Rows
 	r.Rows = s.withKeys(rows)
 	hooks.first = func(tx *transaction) error { return s.followLabels(ctx, tx, outputOf(rows)) }
@@ -38,9 +38,9 @@ func (s *Sink) replaceRows(ctx context.Context, r sink.Refill, hooks refillHooks
 }
 
 // selectKeys passes the keys of some rows of the table to found, in order. from has the FROM and WHERE clauses.
-func (s *Sink) selectKeys(ctx context.Context, tx *transaction, from string, found func(key string)) error {
+func (s *Sink) selectKeys(ctx context.Context, tx *transaction, from string, args []any, found func(key string)) error {
 	columns := list(s.cfg.Key, sqldb.QuoteColumn)
-	rows, err := tx.QueryContext(ctx, "SELECT "+columns+" FROM "+from+" ORDER BY "+columns)
+	rows, err := tx.QueryContext(ctx, "SELECT "+columns+" FROM "+from+" ORDER BY "+columns, args...)
 	if err != nil {
 		return err
 	}

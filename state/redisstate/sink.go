@@ -129,17 +129,18 @@ type abilities struct {
 func (abilities) BatchDeadline() capacity.Deadline { return capacity.OfEachStep }
 
 // Replace implements sinkport.Replacer.
-func (r abilities) Replace(ctx context.Context, refill sink.Refill) error {
-	return r.t.Refill(ctx, withKeys(refill))
+func (r abilities) Replace(ctx context.Context, refill sinkport.Refill) error {
+	return r.t.Refill(ctx, r.ofTable(refill))
 }
 
 // ExtraKeys implements sinkport.Replacer.
-func (r abilities) ExtraKeys(ctx context.Context, refill sink.Refill, found func(key string)) error {
-	return r.t.failure("comparing the rows", r.t.extraFields(ctx, withKeys(refill), found))
+func (r abilities) ExtraKeys(ctx context.Context, refill sinkport.Refill, found func(key string)) error {
+	return r.t.failure("comparing the rows", r.t.extraFields(ctx, r.ofTable(refill), found))
 }
 
-// withKeys gives each row the key that a refill needs.
-func withKeys(refill sink.Refill) sink.Refill {
+// ofTable prepares the table for a refill, and gives each row the key that it needs.
+func (r abilities) ofTable(refill sinkport.Refill) sink.Refill {
+	r.t.keptBy = max(slices.Index(r.hash.Key, refill.Bound), 0)
 	rows := refill.Rows
 	refill.Rows = func(yield func(*sink.Record, error) bool) {
 		for row, err := range rows {
@@ -151,7 +152,7 @@ func withKeys(refill sink.Refill) sink.Refill {
 			}
 		}
 	}
-	return refill
+	return refill.Refill
 }
 
 // Rekey implements sinkport.Rekeyer.

@@ -127,6 +127,7 @@ type table struct {
 	ours       bool          // the rows are known to belong to this state
 	epoch      batch.Epoch
 	claim      string
+	keptBy     int    // the column of the key to which sink.Refill.Keep refers
 	formerKeys reader // see sinkport.Rekeyer
 	rekeyedAt  batch.Txid
 
@@ -632,7 +633,8 @@ func (t *table) scan(ctx context.Context, yield func(rows []redisdb.Reply) error
 
 // isOld reports whether the row with the given hash field belongs to a window that a refill keeps.
 func (t *table) isOld(field string, r sink.Refill) bool {
-	return r.Keep != sink.NoTimestamp && t.isBefore(field, 0, r.Keep) || r.KeepEnded != 0 && t.isBefore(field, 1, r.KeepEnded)
+	return r.Keep != sink.NoTimestamp && t.isBefore(field, t.keptBy, r.Keep) ||
+		r.KeepEnded != 0 && t.isBefore(field, 1, r.KeepEnded)
 }
 
 // isBefore reports whether a column of the key in a hash field is a time before nanos.

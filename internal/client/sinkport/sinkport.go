@@ -112,9 +112,16 @@ type Readable interface {
 // Replacer is a sink that upserts, and can replace all rows of its destination.
 type Replacer interface {
 	// Replace is sink.Table.Refill for records as the sink gets them in a batch. It is atomic.
-	Replace(ctx context.Context, r sink.Refill) error
+	Replace(ctx context.Context, r Refill) error
 	// ExtraKeys passes the key of each row that Replace would delete to found, as text for the user. It changes no rows.
-	ExtraKeys(ctx context.Context, r sink.Refill, found func(key string)) error
+	ExtraKeys(ctx context.Context, r Refill, found func(key string)) error
+}
+
+// Refill is a sink.Refill for a Replacer.
+type Refill struct {
+	sink.Refill
+	// Bound names the column to which Keep refers. In a hash, it must be part of the key.
+	Bound string
 }
 
 // Overwriter is a sink.Table that accepts its last batch again, with other values for the same keys.

@@ -49,6 +49,7 @@ func (s *script) Describe(pl *plan.Plan) pipeline.Description {
 	}
 	indexes := s.addIndexes(pl)
 	pl.Outline = s.outline(pl)
+	pl.SinkWindows = s.sinkWindows()
 	for _, line := range indexes {
 		text.WriteString(line + "\n")
 	}

@@ -75,6 +75,10 @@ func (e *Expected) EffectOfReset(i int, a Asked) string {
 	held := a.Progress.Txid
 	sent := e.given[i].Txid
 	switch {
+	case e.plan.SinkTraits[a.Sink].Rows != "" && deletesExpired(e.plan, a.Sink):
+		return "gets all its current rows again; if others are deleted, " + expiredAreDeleted
+	case e.plan.SinkTraits[a.Sink].Rows != "" && e.plan.SinkWindows[a.Sink].Column != "":
+		return "gets all its current rows again, and keeps its closed windows"
 	case e.plan.SinkTraits[a.Sink].Rows != "":
 		return "gets all its current rows again"
 	case isDivided(a.Progress):

@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/sink"
 )
 
@@ -21,6 +22,12 @@ type ExtraRows struct {
 	sink  string
 	count int
 	keys  []string // the first ones, quoted
+	// hasExpired says that they include the windows that the store has forgotten, if there are any.
+	hasExpired bool
+}
+
+func newExtraRows(p *plan.Plan, sink string) *ExtraRows {
+	return &ExtraRows{sink: sink, hasExpired: deletesExpired(p, sink)}
 }
 
 const shownKeys = 20
@@ -37,6 +44,9 @@ func (e *ExtraRows) String() string {
 	if more := e.count - len(e.keys); more > 0 {
 		keys += fmt.Sprintf(" and %d more", more)
 	}
+	if e.hasExpired {
+		keys += "; " + expiredAreDeleted
+	}
 	return fmt.Sprintf("sink %s would lose the rows with these keys: %s", e.sink, keys)
 }
 
@@ -48,8 +58,8 @@ func (c *Targets) FindExtraRows(ctx context.Context, k Keeping) (all []*ExtraRow
 			continue
 		}
 		rows := &sink.Output{Stream: sink.NewStream(c.writtenRows(ctx, c.cfg.Plan.Sinks[i]))}
-		extra := &ExtraRows{sink: t.name}
-		if err := table.ExtraKeys(ctx, c.refillOf(t.name, rows), extra.add); err != nil {
+		extra, err := c.extraRowsIn(ctx, table, t.name, rows)
+		if err != nil {
 			return nil, adviseNoDelete(t.blame(err))
 		}
 		if extra.count > 0 {
@@ -57,6 +67,16 @@ func (c *Targets) FindExtraRows(ctx context.Context, k Keeping) (all []*ExtraRow
 		}
 	}
 	return all, nil
+}
+
+// extraRowsIn returns the rows that a refill would delete from the table or the hash of a sink.
+func (c *Targets) extraRowsIn(ctx context.Context, table sinkport.Replacer, name string, rows *sink.Output) (*ExtraRows, error) {
+	refill, err := c.refillOf(ctx, name, rows)
+	if err != nil {
+		return nil, err
+	}
+	extra := newExtraRows(c.cfg.Plan, name)
+	return extra, table.ExtraKeys(ctx, refill, extra.add)
 }
 
 // RefuseDeleting fails if there are extra rows. It is for callers that cannot ask the user about them.

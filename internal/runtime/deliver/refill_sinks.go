@@ -89,9 +89,11 @@ func (c *Targets) refillSink(ctx context.Context, d delivery) (err error) {
 	return c.rewrite(ctx, d)
 }
 
-// refillOf returns the refill that gives a sink the rows and the progress of out.
-func (c *Targets) refillOf(name string, out *sink.Output) sink.Refill {
-	r := sink.Refill{Progress: sink.Progress{Txid: out.Txid, Epoch: out.Epoch, Chain: out.Chain}, Keep: sink.NoTimestamp}
+// refillOf returns the refill that gives a sink the rows and the progress of out. It keeps closed windows.
+func (c *Targets) refillOf(ctx context.Context, name string, out *sink.Output) (r sinkport.Refill, err error) {
+	r.Progress = sink.Progress{Txid: out.Txid, Epoch: out.Epoch, Chain: out.Chain}
+	r.Bound = c.cfg.Plan.SinkWindows[name].Column
+	r.Keep, err = c.earliestOpenBound(ctx, name)
 	r.Rows = func(yield func(*sink.Record, error) bool) {
 		for _, record := range out.All() {
 			if record.Value != nil && !yield(record, nil) {
@@ -105,11 +107,14 @@ func (c *Targets) refillOf(name string, out *sink.Output) sink.Refill {
 	if tolerant(c.cfg.Plan) {
 		r.Refused = func(_ []byte, cause string) { c.warnOfRefusal(name, cause) }
 	}
-	return r
+	return r, err
 }
 
 func (c *Targets) replace(ctx context.Context, table sinkport.Replacer, d delivery) error {
-	r := c.refillOf(d.name, d.out)
+	r, err := c.refillOf(ctx, d.name, d.out)
+	if err != nil {
+		return err
+	}
 	if err := table.Replace(ctx, r); err != nil {
 		return err
 	}

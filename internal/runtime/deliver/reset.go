@@ -145,7 +145,7 @@ func (r *resetter) findExtraRows(ctx context.Context) error {
 		return nil
 	}
 	return phrase.NewError(batch.Permanent, batch.CodeSinkDiffers, "reset", errors.New(strings.Join(found, "; ")),
-		phrase.Of("if they are out of date, %s; if they come from elsewhere or from expired windows, %s",
+		phrase.Of("if they are out of date, %s; if they come from elsewhere or must stay, %s",
 			again.With(cmdline.DeleteExtra).Run(), keep))
 }
 
@@ -159,15 +159,19 @@ func (r *resetter) extraRowsOf(ctx context.Context, s *sinkReset) (*ExtraRows, e
 	if shared, err := r.isShared(ctx, s); err != nil || shared {
 		return nil, err
 	}
-	extra := &ExtraRows{sink: s.name}
 	if isTable {
 		s.replacer = table
-		return extra, table.ExtraKeys(ctx, r.refillOf(s.name, s.out), extra.add)
+		return r.extraRowsIn(ctx, table, s.name, s.out)
 	}
-	stale, err := staleKeys(ctx, log, s.out)
+	earliest, err := r.earliestOpenBound(ctx, s.name)
 	if err != nil {
 		return nil, err
 	}
+	stale, err := staleKeys(ctx, log, s.out, keysBefore(r.cfg.Plan.SinkWindows[s.name].Column, earliest))
+	if err != nil {
+		return nil, err
+	}
+	extra := newExtraRows(r.cfg.Plan, s.name)
 	for _, key := range stale {
 		extra.add(key.Key)
 	}

@@ -16,9 +16,11 @@ import (
 // keysInMemory bounds both the hashes of rows and the stale keys that staleKeys holds.
 const keysInMemory = 1 << 20
 
-// staleKeys returns the keys that have a value in a log and are not among rows, sorted. It reads the log once for each
-// keysInMemory rows.
-func staleKeys(ctx context.Context, log sinkport.KeyScanner, rows *sink.Output) ([]sinkport.LogKey, error) {
+// staleKeys returns the keys that have a value in a log and are not among rows, sorted. It leaves out those for which
+// stays is true. It reads the log once for each keysInMemory rows.
+func staleKeys(
+	ctx context.Context, log sinkport.KeyScanner, rows *sink.Output, stays func(key string) bool,
+) ([]sinkport.LogKey, error) {
 	hashOf := func(k sinkport.LogKey) uint64 { return xxhash.Sum64String(k.Topic + "\x00" + k.Key) }
 	stale := map[sinkport.LogKey]bool{}
 	passes := uint64(rows.Count/keysInMemory + 1)
@@ -35,7 +37,7 @@ func staleKeys(ctx context.Context, log sinkport.KeyScanner, rows *sink.Output) 
 		var overflow error
 		err := log.ScanKeys(ctx, slices.Sorted(maps.Keys(topics)), func(key sinkport.LogKey, isTombstone bool) {
 			switch hash := hashOf(key); {
-			case hash%passes != pass || current[hash] || overflow != nil:
+			case hash%passes != pass || current[hash] || overflow != nil || stays(key.Key):
 			case isTombstone:
 				delete(stale, key)
 			case len(stale) == keysInMemory:
