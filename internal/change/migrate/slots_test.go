@@ -8,6 +8,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/change/definition"
+	"github.com/tridentd/tridentd/internal/change/fill"
 	"github.com/tridentd/tridentd/internal/change/fillplan"
 	"github.com/tridentd/tridentd/internal/change/plandiff"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -68,11 +69,17 @@ func TestAChangeSendsAndPlacesOnlyItsOwnTimers(t *testing.T) {
 		db := newStore(compute.TimersSchema())
 		must(db.Place(ctx, pebblestate.Placement{Generation: 1, Slots: 2, Seeded: true}))
 		staged := newStore(view, compute.TimersSchema())
-		filled := newTimedRows(staged, view.Name)
+		var env fill.Env
+		env.Memory.InFlight = 1 << 30
+		values := fill.NewWriter(&env, staged, view.Name)
+		wakes := fill.NewWriter(&env, staged, compute.TimersState)
 		for i := range timers {
-			must(filled.add(ctx, fmt.Appendf(nil, "%01024d", i), nil, 1))
+			key := fmt.Appendf(nil, "%01024d", i)
+			must(values.Write(ctx, state.Set, key, nil))
+			must(wakes.Write(ctx, state.Set, compute.TimerKey(view.Name, 1, key), nil))
 		}
-		must(filled.commit(ctx))
+		must(values.Flush(ctx))
+		must(wakes.Flush(ctx))
 
 		slots := &recordingSlots{writes: map[string]int{}}
 		firstShard := func([]byte) int { return 0 }
