@@ -2,7 +2,8 @@
 //
 // For JSON, use [StdJSON], which behaves like encoding/json and follows json tags. [JSON] is a stricter alternative
 // with its own naming: it rejects missing fields and nulls, and reads more time formats. A decoding error makes the
-// record a bad record, which the pipeline's policy then handles.
+// record a bad record, which the pipeline's policy then handles. For any other format, or to read a record's key,
+// timestamp or headers, pass a function to [Func].
 //
 // The rest of this comment describes [JSON] and [CSV]. They never round, wrap or truncate a number, never convert text
 // to a number implicitly, and never turn a null into a zero. Their result depends only on the record and the type, not
@@ -104,12 +105,13 @@ func (n Null[T]) Or(def T) T {
 type plain[T any] struct {
 	name string
 	f    func(r *batch.Record, into *T) error
+	err  error
 }
 
 func (p plain[T]) Describe() string                      { return p.name }
 func (p plain[T]) CSV() bool                             { return false }
 func (p plain[T]) New() Decode[T]                        { return p }
-func (p plain[T]) Err() error                            { return nil }
+func (p plain[T]) Err() error                            { return p.err }
 func (p plain[T]) Begin([]string) error                  { return nil }
 func (p plain[T]) Decode(r *batch.Record, into *T) error { return p.f(r, into) }
 
@@ -140,7 +142,7 @@ func NullString() Decoder[Null[string]] { return Nullable(String()) }
 
 // Bytes returns a copy of the record's value: nil for a null value, and an empty slice for an empty one.
 func Bytes() Decoder[[]byte] {
-	return plain[[]byte]{"bytes", func(r *batch.Record, into *[]byte) error {
+	return plain[[]byte]{name: "bytes", f: func(r *batch.Record, into *[]byte) error {
 		*into = bytes.Clone(r.Value)
 		return nil
 	}}
@@ -148,12 +150,8 @@ func Bytes() Decoder[[]byte] {
 
 // Record returns a copy of the whole record: offset, timestamp, key, value and headers.
 func Record() Decoder[batch.Record] {
-	return plain[batch.Record]{"record", func(r *batch.Record, into *batch.Record) error {
-		c := *r
-		c.Key = bytes.Clone(r.Key)
-		c.Value = bytes.Clone(r.Value)
-		c.Headers = batch.CloneHeaders(r.Headers)
-		*into = c
+	return plain[batch.Record]{name: "record", f: func(r *batch.Record, into *batch.Record) error {
+		*into = cloneRecord(r)
 		return nil
 	}}
 }
