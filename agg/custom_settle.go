@@ -28,7 +28,7 @@ func newSettler[A any](row *value.Row[A]) settler[A] {
 	if row == nil {
 		return settler[A]{}
 	}
-	return settler[A]{row: row, traits: row.Traits(), hasDefaults: sync.OnceValue(row.HasDefaults)}
+	return settler[A]{row: row, traits: row.Any().Traits(), hasDefaults: sync.OnceValue(row.Any().HasDefaults)}
 }
 
 // isNeeded reports whether a user's method reads or writes a part of the accumulator.

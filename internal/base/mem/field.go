@@ -21,48 +21,6 @@ func follow[T any](index []int) (t reflect.Type, at offset[T]) {
 	return t, at
 }
 
-// Field reads a scalar within a T.
-type Field[T any] struct {
-	at, valid offset[T]
-	size      uintptr
-	kind      Kind
-	pointer   bool // the field at the offset at is a pointer to the scalar
-	guarded   bool // the scalar is null unless the bool at the offset valid is true
-}
-
-// FieldOf returns the field at index, a path through nested structs; the empty path is T itself. A pointer stands for
-// what it points to, and is null if it is nil.
-func FieldOf[T any](index []int) Field[T] {
-	t, at := follow[T](index)
-	pointer := t.Kind() == reflect.Pointer
-	if pointer {
-		t = t.Elem()
-	}
-	return Field[T]{at: at, size: t.Size(), kind: KindOf(t), pointer: pointer}
-}
-
-// If returns a field like f that is null unless the bool at index is true.
-func (f Field[T]) If(index []int) Field[T] {
-	t, at := follow[T](index)
-	if t.Kind() != reflect.Bool {
-		panic(fmt.Sprintf("mem: %s is no bool", t))
-	}
-	f.valid, f.guarded = at, true
-	return f
-}
-
-// In returns the field of *t.
-func (f *Field[T]) In(t *T) Scalar {
-	_ = *t
-	p := unsafe.Add(unsafe.Pointer(t), f.at)
-	if f.guarded && !*(*bool)(unsafe.Add(unsafe.Pointer(t), f.valid)) {
-		p = nil
-	} else if f.pointer {
-		p = *(*unsafe.Pointer)(p)
-	}
-	return Scalar{p, f.size, f.kind}
-}
-
 // Part gives the address of a field of a T as an interface I.
 type Part[T, I any] struct {
 	proto I // holds a nil pointer to the field's type

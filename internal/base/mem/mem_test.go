@@ -60,12 +60,12 @@ func readings(s mem.Scalar) (got []any) {
 
 func reads[T any](t *testing.T, x T, want ...any) {
 	t.Helper()
-	f := mem.FieldOf[T](nil)
-	equal(t, readings(f.In(&x)), want)
+	layout := mem.LayoutOf(reflect.TypeFor[T]())
+	layout.Add()
+	equal(t, readings(new(mem.Typed[T](layout)).In(&x).Unwrapped(0)), want)
 	equal(t, readings(mem.TypeFor[T]().Scalar(&x)), want)
 	equal(t, readings(mem.ScalarOf(reflect.ValueOf(&x).Elem())), want)
 	equal(t, len(readings(mem.Type[T]{}.Scalar(&x))), 0)
-	equal(t, len(readings(new(mem.Field[T]).In(&x))), 0)
 }
 
 func TestScalarIsReadAsItsKindOnly(t *testing.T) {
@@ -106,14 +106,18 @@ type record struct {
 	last uint8
 }
 
-func TestField(t *testing.T) {
-	span, name := mem.FieldOf[record]([]int{1, 1}).If([]int{1, 0}), mem.FieldOf[record]([]int{2})
+func TestFieldsThatCanBeNull(t *testing.T) {
+	const span, name = 0, 1
+	layout := mem.LayoutOf(reflect.TypeFor[record]())
+	layout.AddPair([]int{1}, 1, 0)
+	layout.Add(2)
 	var r record
-	equal(t, span.In(&r).IsNull(), true)
-	equal(t, name.In(&r).IsNull(), true)
+	fields := new(mem.Typed[record](layout)).In(&r)
+	equal(t, fields.Unwrapped(span).IsNull(), true)
+	equal(t, fields.Unwrapped(name).IsNull(), true)
 	r.inner.valid, r.inner.span, r.name = true, 5, new("a")
-	equal(t, span.In(&r).Int(), int64(5))
-	equal(t, name.In(&r).Text(), "a")
+	equal(t, fields.Unwrapped(span).Int(), int64(5))
+	equal(t, fields.Unwrapped(name).Text(), "a")
 }
 
 func TestPartIsTheFieldsAddress(t *testing.T) {
@@ -136,13 +140,14 @@ func TestFlags(t *testing.T) {
 
 func TestMisusePanics(t *testing.T) {
 	var rs [2]record
-	field, part := mem.FieldOf[record]([]int{4}), mem.PartOf[record, any]([]int{4})
+	layout := mem.LayoutOf(reflect.TypeFor[record]())
+	part := mem.PartOf[record, any]([]int{4})
 	var flags mem.Flags[record, uint8]
 	for name, f := range map[string]func(){
-		"no such field":         func() { mem.FieldOf[record]([]int{5}) },
-		"through a pointer":     func() { mem.FieldOf[record]([]int{3, 0}) },
-		"guard that is no bool": func() { field.If([]int{0}) },
-		"field of nil":          func() { field.In(nil) },
+		"no such field":         func() { layout.Add(5) },
+		"through a pointer":     func() { layout.Add(3, 0) },
+		"guard that is no bool": func() { layout.AddPair([]int{1}, 0, 1) },
+		"field of nil":          func() { new(mem.Typed[record](layout)).In(nil) },
 		"not implemented":       func() { mem.PartOf[record, error]([]int{0}) },
 		"no interface":          func() { mem.PartOf[record, *uint8]([]int{0}) },
 		"zero part":             func() { new(mem.Part[record, int]).In(&rs[0]) },
@@ -165,7 +170,7 @@ func TestNothingConvertsToAnotherTypesAccessor(t *testing.T) {
 	equal(t, converts[mem.Ref[int, int], mem.Ref[string, int]](), false)
 	equal(t, converts[mem.Ref[int, int], mem.Ref[int, string]](), false)
 	equal(t, converts[mem.Type[int], mem.Type[string]](), false)
-	equal(t, converts[mem.Field[int], mem.Field[string]](), false)
+	equal(t, converts[mem.TypedLayout[int], mem.TypedLayout[string]](), false)
 	equal(t, converts[mem.Part[int, any], mem.Part[string, any]](), false)
 	equal(t, converts[mem.Flags[int, uint8], mem.Flags[string, uint8]](), false)
 }

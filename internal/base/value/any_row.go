@@ -1,13 +1,9 @@
 package value
 
-import (
-	"reflect"
+import "reflect"
 
-	"github.com/tridentd/tridentd/internal/base/mem"
-)
-
-// AnyRow is a Row for a type that is known only at run time. It is slower, so it is not for batches. Its methods take a
-// pointer to a value of that type.
+// AnyRow is a Row for a type that is known only at run time. Its methods take a pointer to a value of that type.
+// They are slower, so batches use Bind.
 type AnyRow struct{ layout }
 
 // AnyRowOf is like RowOf.
@@ -40,23 +36,7 @@ func (r *AnyRow) Fields() (all []RowField) {
 }
 
 // Append is like Row.Encode.
-func (r *AnyRow) Append(dst []byte, from any) (_ []byte, err error) {
-	whole := reflect.ValueOf(from).Elem()
-	for i := 0; i < len(r.fields) && err == nil; i++ {
-		f := &r.fields[i]
-		switch v := f.in(whole); {
-		case f.kind == kindJSON:
-			dst, err = r.appendJSON(dst, f, v)
-		case f.null == pointer && v.IsNil(), f.null == pair && !v.Field(pairValid).Bool():
-			dst = append(dst, binNull)
-		case f.null == pair:
-			dst, err = f.appendCell(dst, mem.ScalarOf(v.Field(pairV)))
-		default:
-			dst, err = f.appendCell(dst, mem.ScalarOf(reflect.Indirect(v)))
-		}
-	}
-	return dst, err
-}
+func (r *AnyRow) Append(dst []byte, from any) ([]byte, error) { return r.appendJSONRow(dst, from) }
 
 // DecodeInto is like Row.DecodeInto.
 func (r *AnyRow) DecodeInto(b []byte, into any) error {

@@ -6,25 +6,24 @@ import (
 	"fmt"
 	"math"
 	"reflect"
-	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/mem"
+	"github.com/tridentd/tridentd/state"
 )
 
 // Codec encodes a Go type as a key: a scalar as one column, a struct as its exported fields in order. Decode(Encode(x))
 // is x (apart from -0, which is 0, and the bits of a NaN), and equal values have equal bytes. It is safe for use by many goroutines at once.
 type Codec[T any] struct {
-	layout
-	at []mem.Field[T] // by field
+	layout *layout // not embedded, because the compiler would repeat its methods for each T
+	typed  mem.TypedLayout[T]
 }
 
 // Row encodes a Go type as a row of values: like Codec, and in addition nested structs, slices and maps, each as
 // one column of type "any" that holds JSON text (maps by sorted key). A Protobuf message is a column of bytes.
 type Row[T any] struct {
-	layout
-	typed mem.TypedLayout[T]
-	at    []mem.Field[T] // by field
+	layout *layout // see Codec
+	typed  mem.TypedLayout[T]
 }
 
 // KeyOf returns the codec of keys of type T. Scalars are strings, integers, floats, bools, decimal.Decimal, time.Time,
@@ -37,7 +36,7 @@ func KeyOf[T any](names ...string) (*Codec[T], error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Codec[T]{l, fieldAccessors[T](l.fields)}, nil
+	return &Codec[T]{&l, mem.Typed[T](l.memory)}, nil
 }
 
 // RowOf returns the codec of rows of type T, with the rules of KeyOf; a scalar's column is "value" by default.
@@ -46,7 +45,7 @@ func RowOf[T any](names ...string) (*Row[T], error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Row[T]{l, mem.Typed[T](l.memory), fieldAccessors[T](l.fields)}, nil
+	return &Row[T]{&l, mem.Typed[T](l.memory)}, nil
 }
 
 // CellOf is RowOf with always exactly one column: a struct that isn't a scalar becomes JSON text as a whole.
@@ -55,18 +54,18 @@ func CellOf[T any](names ...string) (*Row[T], error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Row[T]{l, mem.Typed[T](l.memory), fieldAccessors[T](l.fields)}, nil
+	return &Row[T]{&l, mem.Typed[T](l.memory)}, nil
 }
 
 // Encode appends the key of t. Only a value that its column can't hold is an error (a time out of range).
 func (c *Codec[T]) Encode(dst []byte, t T) ([]byte, error) {
-	return c.appendKey(dst, &t)
+	return c.layout.appendKey(dst, c.typed.In(&t))
 }
 
 // Append is like Encode, but panics with a *batch.Error instead of returning an error. It is for callers that cannot
 // attribute the error to a record.
 func (c *Codec[T]) Append(dst []byte, t T) []byte {
-	dst, err := c.appendKey(dst, &t)
+	dst, err := c.layout.appendKey(dst, c.typed.In(&t))
 	if err != nil {
 		panic(cannotHold(err))
 	}
@@ -76,19 +75,19 @@ func (c *Codec[T]) Append(dst []byte, t T) []byte {
 // Decode reads a key that Encode wrote. No other bytes may follow it.
 func (c *Codec[T]) Decode(b []byte) (T, error) {
 	var t T
-	err := c.decodeKey(b, reflect.ValueOf(&t).Elem())
+	err := c.layout.decodeKey(b, &t)
 	return t, err
 }
 
 // Encode appends the row of t. Only a value that its column can't hold is an error: a time out of range; within
 // JSON a NaN, a string that isn't UTF-8, or a value that its own methods cannot read back.
 func (r *Row[T]) Encode(dst []byte, t T) ([]byte, error) {
-	if r.json {
+	if r.layout.json {
 		// Encoding JSON needs reflection, which moves its argument to the heap; other types stay off it.
 		moved := t
-		return r.appendJSONRow(dst, &moved)
+		return r.layout.appendJSONRow(dst, &moved)
 	}
-	return r.appendRow(dst, &t)
+	return r.layout.appendRow(dst, r.typed.In(&t))
 }
 
 // Append is like Encode, but panics with a *batch.Error instead of returning an error. It is for callers that cannot
@@ -114,21 +113,17 @@ func (r *Row[T]) Decode(b []byte) (T, error) {
 
 // DecodeInto is Decode into *t, which must be zero.
 func (r *Row[T]) DecodeInto(b []byte, t *T) error {
-	return r.decodeRow(b, t, r.typed.In(t))
+	return r.layout.decodeRow(b, t, r.typed.In(t))
 }
 
-// fieldAccessors returns an accessor for each of the given fields of T.
-func fieldAccessors[T any](fields []field) []mem.Field[T] {
-	at := make([]mem.Field[T], len(fields))
-	for i, f := range fields {
-		if f.null == pair {
-			at[i] = mem.FieldOf[T](slices.Concat(f.index, []int{pairV})).If(slices.Concat(f.index, []int{pairValid}))
-		} else {
-			at[i] = mem.FieldOf[T](f.index)
-		}
-	}
-	return at
-}
+// Columns describes the encoded columns.
+func (c *Codec[T]) Columns() []state.Column { return c.layout.Columns() }
+
+// Columns describes the encoded columns.
+func (r *Row[T]) Columns() []state.Column { return r.layout.Columns() }
+
+// Any returns the same codec without its type argument.
+func (r *Row[T]) Any() *AnyRow { return &AnyRow{*r.layout} }
 
 // in returns the field within the whole value.
 func (f *field) in(v reflect.Value) reflect.Value {
@@ -151,9 +146,9 @@ func (f *field) time(s mem.Scalar) (Value, error) {
 	return v, nil
 }
 
-func (c *Codec[T]) appendKey(dst []byte, t *T) ([]byte, error) {
-	for i := range c.at {
-		s := c.at[i].In(t)
+func (l *layout) appendKey(dst []byte, fields mem.Fields) ([]byte, error) {
+	for i := range fields.Len() {
+		s := fields.Unwrapped(i)
 		if s.IsNull() {
 			dst = AppendKeyNull(dst)
 			continue
@@ -170,7 +165,7 @@ func (c *Codec[T]) appendKey(dst []byte, t *T) ([]byte, error) {
 		case mem.ByteSlice, mem.ByteArray:
 			dst = AppendKeyBytes(dst, s.Bytes())
 		case mem.Time:
-			v, err := c.fields[i].time(s)
+			v, err := l.fields[i].time(s)
 			if err != nil {
 				return dst, err
 			}
@@ -189,33 +184,29 @@ func (c *Codec[T]) appendKey(dst []byte, t *T) ([]byte, error) {
 	return dst, nil
 }
 
-func (r *Row[T]) appendRow(dst []byte, t *T) (_ []byte, err error) {
-	fields := r.typed.In(t)
+func (l *layout) appendRow(dst []byte, fields mem.Fields) (_ []byte, err error) {
 	for i := 0; err == nil; i++ {
 		dst, i = appendPlainFields(dst, fields, i)
-		if i == len(r.fields) {
+		if i == len(l.fields) {
 			break
 		}
-		dst, err = r.fields[i].appendCell(dst, r.at[i].In(t))
+		dst, err = l.fields[i].appendCell(dst, fields.Unwrapped(i))
 	}
 	return dst, err
 }
 
-// appendJSONRow is appendRow for a t on the heap.
-func (r *Row[T]) appendJSONRow(dst []byte, t *T) ([]byte, error) {
-	for i := range r.fields {
-		f := &r.fields[i]
-		var err error
-		if f.kind == kindJSON {
-			dst, err = r.appendJSON(dst, f, f.in(reflect.ValueOf(t).Elem()))
+// appendJSONRow is appendRow for any row. It takes a pointer to the variable.
+func (l *layout) appendJSONRow(dst []byte, pointer any) (_ []byte, err error) {
+	whole := reflect.ValueOf(pointer).Elem()
+	fields := l.memory.In(whole)
+	for i := 0; i < len(l.fields) && err == nil; i++ {
+		if f := &l.fields[i]; f.kind == kindJSON {
+			dst, err = l.appendJSON(dst, f, f.in(whole))
 		} else {
-			dst, err = f.appendCell(dst, r.at[i].In(t))
-		}
-		if err != nil {
-			return dst, err
+			dst, err = f.appendCell(dst, fields.Unwrapped(i))
 		}
 	}
-	return dst, nil
+	return dst, err
 }
 
 // replaced reports whether encoding/json has replaced invalid UTF-8 with U+FFFD in text. It writes such a replacement
@@ -268,8 +259,9 @@ func (f *field) appendCell(dst []byte, s mem.Scalar) ([]byte, error) {
 	panic("value: a column of an unknown kind")
 }
 
-// decodeKey stores the values of a key in the fields of whole.
-func (l *layout) decodeKey(b []byte, whole reflect.Value) (err error) {
+// decodeKey stores the values of a key in the fields of a variable.
+func (l *layout) decodeKey(b []byte, pointer any) (err error) {
+	whole := reflect.ValueOf(pointer).Elem()
 	for i := range l.fields {
 		f := &l.fields[i]
 		var v Value

@@ -28,24 +28,22 @@ const (
 
 // For returns the codec for another use. r may be nil.
 func (r *Row[T]) For(use Use) *Row[T] {
-	if r == nil || !r.json {
+	if r == nil || !r.layout.json {
 		return r
 	}
-	other := *r
-	other.layout = r.usedAs(use)
-	return &other
+	return &Row[T]{r.layout.usedAs(use), r.typed}
 }
 
 // For is like Row.For.
-func (r *AnyRow) For(use Use) *AnyRow { return &AnyRow{r.usedAs(use)} }
+func (r *AnyRow) For(use Use) *AnyRow { return &AnyRow{*r.usedAs(use)} }
 
-func (l *layout) usedAs(use Use) layout {
+func (l *layout) usedAs(use Use) *layout {
 	other := *l
 	other.fields = slices.Clone(l.fields)
 	for i := range other.fields {
 		other.fields[i].use = use
 	}
-	return other
+	return &other
 }
 
 // Traits returns the traits of all columns.

@@ -21,11 +21,15 @@ type Source struct {
 
 // From returns a codec that decodes each column in the way that it was written. It must not be used to encode.
 func (r *Row[T]) From(sources ...Source) *Row[T] {
-	if !r.Traits().Has(usesMethods) {
-		return r
+	return &Row[T]{r.layout.from(sources), r.typed}
+}
+
+func (l *layout) from(sources []Source) *layout {
+	if !l.Traits().Has(usesMethods) {
+		return l
 	}
-	other := *r
-	other.fields = slices.Clone(r.fields)
+	other := *l
+	other.fields = slices.Clone(l.fields)
 	for i := range min(len(sources), len(other.fields)) {
 		other.fields[i].readFrom(sources[i])
 	}

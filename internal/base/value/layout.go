@@ -46,6 +46,14 @@ type field struct {
 	cells   []field // the codecs of a list's elements; see Source.Collects
 }
 
+func (f *field) addTo(memory *mem.Layout) {
+	if f.null == pair {
+		memory.AddPair(f.index, pairV, pairValid)
+	} else {
+		memory.Add(f.index...)
+	}
+}
+
 // kindJSON is the kind of a field that is not a scalar, and so is kept as JSON text.
 const kindJSON = mem.None
 
@@ -149,7 +157,7 @@ func cellLayout(t reflect.Type, name string, rename []string) (layout, error) {
 	}
 	f.name = name
 	memory := mem.LayoutOf(t)
-	memory.Add()
+	f.addTo(&memory)
 	return layout{typ: t, fields: []field{f}, memory: memory, json: f.kind == kindJSON}, nil
 }
 
@@ -209,7 +217,7 @@ func (l *layout) addFields(t reflect.Type, base []int, row bool) error {
 			f.name = names.Snake(sf.Name)
 		}
 		l.fields = append(l.fields, f)
-		l.memory.Add(f.index...)
+		f.addTo(&l.memory)
 	}
 	return nil
 }

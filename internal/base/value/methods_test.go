@@ -359,7 +359,7 @@ func TestMasks(t *testing.T) {
 	}
 	cell := valid(value.CellOf[card]())
 	want := []string{"value_test.card.PIN", "value_test.card.CVC", "value_test.card.Pair"}
-	if got := pathsOf(cell.Omissions()); !slices.Equal(got, want) {
+	if got := pathsOf(cell.Any().Omissions()); !slices.Equal(got, want) {
 		t.Errorf("got warnings of %q, want %q", got, want)
 	}
 	stored := cell.Append(nil, card{"1", "2", "3", "4", "5", []maskPair{"6"}, 7})

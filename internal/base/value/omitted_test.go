@@ -61,7 +61,7 @@ func TestOmissions(t *testing.T) {
 	for _, field := range []string{"Payer.ID", "Payer.Name", "Payee.ID", "level", "Secret", "Stamp.Cents"} {
 		want = append(want, "value_test.audited.Items[][]."+field)
 	}
-	if got := pathsOf(row.Omissions()); !slices.Equal(got, want) {
+	if got := pathsOf(row.Any().Omissions()); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 
@@ -146,7 +146,7 @@ func TestOmissionsWhereJSONSkipsAMarshaler(t *testing.T) {
 		t.Fatal(err)
 	}
 	stored := string(row.Append(nil, cards{[]byPointer{{1}}, byPointer{2}}))
-	got := pathsOf(row.Omissions())
+	got := pathsOf(row.Any().Omissions())
 	if stored != "\x0b\x03[1]\x0b\x02{}" || !slices.Equal(got, []string{"value_test.cards.Skipped.PIN"}) {
 		t.Errorf("stored %q, omitted %q", stored, got)
 	}

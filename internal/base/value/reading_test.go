@@ -132,13 +132,13 @@ func TestPairMayNotEraseAPart(t *testing.T) {
 }
 
 func TestHasDefaults(t *testing.T) {
-	if !valid(value.RowOf[Holder[map[string][]*quotaPair]]()).HasDefaults() {
+	if !valid(value.RowOf[Holder[map[string][]*quotaPair]]()).Any().HasDefaults() {
 		t.Error("the default of a pair is not found")
 	}
-	if !valid(value.RowOf[Holder[entry]]()).HasDefaults() {
+	if !valid(value.RowOf[Holder[entry]]()).Any().HasDefaults() {
 		t.Error("the default of a lone unmarshaler is not found")
 	}
-	if valid(value.RowOf[Holder[[]growingPair]]()).HasDefaults() {
+	if valid(value.RowOf[Holder[[]growingPair]]()).Any().HasDefaults() {
 		t.Error("methods that keep zero count as a default")
 	}
 }
