@@ -34,7 +34,7 @@ type Function struct {
 	Viewer func(argument any) func() View
 
 	variable reflect.Value
-	gate     any // see gates.go
+	gate     gateParts
 }
 
 // View describes an argument whose memory belongs to the engine, such as an *engine.Keyed.
@@ -117,7 +117,7 @@ func (s *Set) wrap(f *Function) {
 		}
 		return plain.Call(arguments)
 	})
-	f.variable.Set(reflect.ValueOf(f.gate).Call([]reflect.Value{reflect.ValueOf(s), plain, observed})[0])
+	f.variable.Set(f.gate.install(s, plain, observed))
 }
 
 // IsInstalled reports whether Install has been called.
