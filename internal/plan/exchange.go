@@ -115,6 +115,9 @@ type Process struct {
 	Output *State
 	// Maps has the MapName of each map that the operator can pass to KeyContext.MapChanged.
 	Maps []string
+	// Alarm, if set, is the State of a later Process with the same keys, which gives this operator a second clock. When
+	// a key's timer fires there, the key first gets an appended Change with an empty row here.
+	Alarm *State
 }
 
 // Lookup holds rows back until the batch has updated a state that the next stage reads. It does not group them: each

@@ -46,6 +46,8 @@ const (
 
 	RoleSlides // the open sliding windows of a state that hides them
 	RoleSpans  // the sliding windows in which count_distinct has counted each value
+
+	RoleAlarm // wakes the keys of an updater for their timers in batch time, if it also follows the watermark
 )
 
 // suffixes holds what follows the owner's name in the name of each companion. Stores have these names.
@@ -53,7 +55,7 @@ var suffixes = map[Role]string{
 	RoleOpen: ".open", RoleTTL: ".ttl", RoleGroups: ".groups", RoleHistory: ".history", RoleIndex: ".index",
 	RoleInputs: ".inputs", RoleCopies: ".copies", RoleSeen: ".seen", RoleFailures: ".failing.rows", RoleLoad: ".load",
 	RolePositions: ".positions", RoleLog: ".log", RoleMoves: ".moves", RoleMirror: ".mirror", RoleTimers: ".timers",
-	RoleSlides: ".slides", RoleSpans: ".spans",
+	RoleSlides: ".slides", RoleSpans: ".spans", RoleAlarm: ".timers.batch",
 }
 
 // CompanionRoles lists the roles that a companion can have.

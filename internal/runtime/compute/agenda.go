@@ -22,8 +22,12 @@ func (p *Program) newAgenda(j *Job, before *Carry) agenda {
 		return a
 	}
 	for st := range p.WithTimers(before.Wakes) {
-		if wake, known := before.Wakes.Of(st.Schema.Name); !known || wake <= p.operatorClock(j, st, before.Times) {
-			a.add(p.exchangeOf[st.Schema.Name])
+		if !p.hasDueTimers(j, st, before) {
+			continue
+		}
+		a.add(p.exchangeOf[st.Schema.Name])
+		if i, isAlarm := p.wokenBy[st.Schema.Name]; isAlarm {
+			a.add(i)
 		}
 	}
 	for _, st := range p.Windowed {

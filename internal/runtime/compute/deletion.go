@@ -39,29 +39,20 @@ func (s *Stages) addDeleted(ctx context.Context, in *shardInput, prior Past) err
 	if in.deleted == nil {
 		return nil
 	}
-	deltas := new(plan.Deltas)
-	deltas.Reset(s.Shards)
-	deltas.Bind(in.job.Space, false)
-	add := func(key []byte) error { return deltas.Add(key, nil) }
-	if in.exchange.Ordered {
-		add = func(key []byte) error { return deltas.AddOrdered(key, nil, nil) }
-	}
-	for _, key := range in.deleted {
-		var err error
-		if in.exchange.Deletable.ByPrefix {
-			err = s.eachKeyWith(ctx, prior, in.exchange.OwnState().Schema.Name, []byte(key), add)
-		} else {
-			err = add([]byte(key))
+	return s.addOwnDeltas(in, nil, func(add func(key []byte) error) error {
+		for _, key := range in.deleted {
+			var err error
+			if in.exchange.Deletable.ByPrefix {
+				err = s.eachKeyWith(ctx, prior, in.exchange.OwnState().Schema.Name, []byte(key), add)
+			} else {
+				err = add([]byte(key))
+			}
+			if err != nil {
+				return err
+			}
 		}
-		if err != nil {
-			return err
-		}
-	}
-	deltas.Finish()
-	if deltas.Len() > 0 {
-		in.deltas = append(slices.Clip(in.deltas), deltas)
-	}
-	return nil
+		return nil
+	})
 }
 
 // eachKeyWith calls f for each key with a prefix that a state has before the batch. It may repeat keys, and include some

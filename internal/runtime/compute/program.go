@@ -22,6 +22,7 @@ type Program struct {
 	paged      []pagedState
 	visible    map[string]bool      // the states that are not private
 	exchangeOf map[string]int       // index in Exchanges, by the name of its own state
+	wokenBy    map[string]int       // index in Exchanges, by the name of its plan.Process.Alarm
 	readable   map[string]bool      // the states that later stages can read: batches in flight keep overlays of them
 	totals     map[int]exchange.Due // the key of each plan.Total, by index in Exchanges
 	Timed      bool                 // a source has event time
@@ -50,6 +51,7 @@ func NewProgram(pl *plan.Plan, shards int) *Program {
 	}
 	p.Trimmed = trimmedStates(pl)
 	p.exchangeOf = map[string]int{}
+	p.wokenBy = map[string]int{}
 	p.readable = map[string]bool{}
 	p.totals = map[int]exchange.Due{}
 	p.SinkOf = map[string]string{}
@@ -78,6 +80,9 @@ func NewProgram(pl *plan.Plan, shards int) *Program {
 		}
 		if e.Process() != nil {
 			p.Operators = append(p.Operators, e.OwnState())
+			if alarm := e.Process().Alarm; alarm != nil {
+				p.wokenBy[alarm.Schema.Name] = i
+			}
 		}
 	}
 	return p

@@ -226,6 +226,9 @@ func (s *Stages) inputOf(ctx context.Context, step *Step, deltas []*plan.Deltas)
 			return nil, err
 		}
 		step.out.wakes.Set(name, wake)
+		if err := s.addAlarmed(ctx, in, step.prior); err != nil {
+			return nil, err
+		}
 	}
 	if in.exchange.Total != nil {
 		in.due = s.totals[step.Number]

@@ -59,8 +59,8 @@ func (p *Program) StepAhead(current *Step, i int, tasks []Task) Step {
 	if e.Process() != nil {
 		step.Now = p.operatorClock(j, st, prior.Times)
 		step.Horizon = horizon(step.Now, j.clockOf(st, out.times))
-		wake, known := prior.Wakes.Of(st.Schema.Name)
-		step.TimersDue = !known || wake <= step.Now
+		alarm := e.Process().Alarm
+		step.TimersDue = p.hasDueTimers(j, st, &prior.Carry) || alarm != nil && p.hasDueTimers(j, alarm, &prior.Carry)
 	}
 	step.TimersDue = step.TimersDue || e.Total != nil && !prior.hasTotals || j.deletedFrom(e) != nil
 	return step
