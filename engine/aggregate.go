@@ -32,34 +32,40 @@ import (
 // [Updates] and [Closed] emit its rows downstream. If to is given, the rows are also written to that external store:
 // see [WriteThrough].
 func Aggregate[K comparable, T any](g Grouped[K, T], name string, a agg.Aggregation[T], to ...Outside) *State[K] {
-	p := g.s.p
-	a = watchedAggregation(p, new("aggregate "+name), a)
+	s := &State[K]{key: g.codec}
+	aggregatorOf(g, "aggregate ", name, a).declareState(&s.stateRows, to)
+	return s
+}
+
+// declareState implements Aggregate, and describes the state in s.
+func (g *aggregator) declareState(s *stateRows, to []Outside) {
+	p, name, a := g.in.p, g.name, g.a.of
 	for _, o := range to {
 		WriteThrough(p, name, o)
 	}
-	s := &State[K]{stateRows: stateRows{p: p, name: name, sources: g.s.sources, timed: g.s.timed, trail: g.s.trail}, key: g.codec}
+	*s = stateRows{p: p, name: name, sources: g.in.sources, timed: g.in.timed, trail: g.in.trail}
 	if g.windows != nil && g.windows.late.from == nil {
-		g.windows.late.from = &s.stateRows
+		g.windows.late.from = s
 	}
 	p.addState(name)
 	if err := a.Err(); err != nil {
 		p.errorf("state %s: %w", name, err)
 	}
-	if g.codec == nil {
-		return s
+	if !g.isValid {
+		return
 	}
 	windows := g.windows.settings()
 	if windows != nil {
 		windows = new(*windows) // the aggregates of a group can get different retentions
 	}
-	lists := !a.Exact() && a.Err() == nil && !aggcell.HasCombine(a.Columns()) && aggcell.HasLists(zero(a))
-	mergeable := a.Exact() || lists && aggcell.Appendable(zero(a))
+	lists := !a.Exact() && g.a.hasLists()
+	mergeable := a.Exact() || lists && aggcell.Appendable(g.a.zero())
 	e := aggregate.Persistent{
 		Aggregate: keyedwindow.Aggregate{Merge: a.Merge, Update: a.Update, Lists: lists, Custom: p.customOf("aggregate "+name, a)},
 		State:     name, Key: g.codec.Columns(), Values: a.Columns(), Windows: windows,
-		Zero: func() []byte { return zero(a) }, Mergeable: mergeable, Appends: lists,
+		Zero: g.a.zero, Mergeable: mergeable, Appends: lists,
 		HidesOpen: p.checkHidden(name, windows, a.Columns()),
-		Step:      name, Late: func() aggregate.LateRows { return g.windows.late.handling(&s.stateRows) },
+		Step:      name, Late: func() aggregate.LateRows { return g.windows.late.handling(s) },
 	}.Exchange(name)
 	if windows == nil {
 		e.Deletable = &plan.Deletable{State: name}
@@ -68,41 +74,34 @@ func Aggregate[K comparable, T any](g Grouped[K, T], name string, a agg.Aggregat
 	}
 	s.exchange = e
 	p.orderOf(e).Emits = windows.ClosingOrder()
-	p.noteCells("state "+name, cellTypes(a))
-	p.storesCells(e, reflect.TypeFor[K](), cellTypes(a))
-	p.report.aggregate(name, g.s.trail, windows, a.Columns())
+	p.noteCells("state "+name, cellTypes(g.a))
+	p.storesCells(e, g.key.typ, cellTypes(g.a))
+	p.report.aggregate(name, g.in.trail, windows, a.Columns())
 	if windows.ByEventTime() {
-		p.timed[e.OwnState()] = g.s.sources
+		p.timed[e.OwnState()] = g.in.sources
 	}
 	if windows.Keyed() {
 		s.keyed = &windows.Shape
-		g.sendEach(name, a, e)
+		g.sendEach(e)
 		for _, st := range []string{name, e.OwnState().Schema.Name} {
-			p.define(g.s.trail, st, "group", "window "+windows.Shape.String(), "aggregate")
+			p.define(g.in.trail, st, "group", "window "+windows.Shape.String(), "aggregate")
 		}
 	} else {
 		if e.Rows().HidesOpen {
 			g.addSlides(e.Rows())
 		}
-		g.exchange(name, a, e)
-		p.define(g.s.trail, name, "group", "aggregate")
+		g.exchange(e)
+		p.define(g.in.trail, name, "group", "aggregate")
 	}
 	p.describe("  state %s: %s by %s", name, aggregateNames(a.Columns()), columnNames(e.Rows().Schema.Key))
-	return s
-}
-
-// zero returns the encoded cells of an aggregate to which no value has been added.
-func zero[T any](a agg.Aggregation[T]) []byte {
-	t := a.NewTable()
-	return t.Append(nil, t.New())
 }
 
 func aggregateNames(cols []state.Column) string { return plantext.Measures(cols) }
 
 // exchange adds e to the pipeline. It gives each task of the stream a combine, which aggregates the task's values by
 // key before it sends them to e.
-func (g Grouped[K, T]) exchange(name string, a agg.Aggregation[T], e *plan.Exchange) {
-	p := g.s.p
+func (g *aggregator) exchange(e *plan.Exchange) {
+	p, name, a := g.in.p, g.name, g.a.of
 	index := len(p.exchanges)
 	p.exchanges = append(p.exchanges, e)
 	e.KeyColumns = g.codec.Columns()
@@ -110,21 +109,26 @@ func (g Grouped[K, T]) exchange(name string, a agg.Aggregation[T], e *plan.Excha
 		p.onOneSlot(e)
 	}
 	p.orderOf(e).Needs = aggregateNeeds(a.Columns(), nil)
-	attachExchange(g.s, index, func(b *builder) push[T] {
-		c := &combine[K, T]{g: g, name: name, index: index, table: a.NewTable(), newTable: a.NewTable, slots: map[groupKey[K]]int32{}, careful: b.careful, p: p}
+	g.in.sendBoxed(index, func(b *builder, variable any) func(*rec) {
+		c := &combine{g: g, name: name, index: index, p: p, careful: b.careful, value: variable, key: g.newWriter(b)}
+		c.table = g.a.newTable()
+		c.slots = g.newSlots(c.key.variable)
 		if timedDeltas(e) {
 			if op, ok := e.NewOperator().(*ttl.Operator); ok {
 				c.timed, c.ttl = true, op.TTL
 			}
 		}
+		if g.windows == nil && !c.timed {
+			c.text, _ = c.key.variable.(*string)
+		}
 		c.step = "aggregate " + name
 		c.canUncombine = e.Custom != nil && e.Custom.CombinesIn(c.step)
 		c.locator = newLocator(c.step, a, c.timed)
-		c.lists = a.Err() == nil && !aggcell.HasCombine(a.Columns()) && aggcell.HasLists(zero(a))
-		c.canFlushEarly = !c.timed && (a.Exact() || c.lists && aggcell.Appendable(zero(a)))
+		c.lists = g.a.hasLists()
+		c.canFlushEarly = !c.timed && (a.Exact() || c.lists && aggcell.Appendable(g.a.zero()))
 		c.content = spill.Content{Op: "aggregate", What: "the groups of " + name + " in one partition", Remedy: phrase.Plain("lower the batch's MaxRecords")}
 		if w := g.windows; w != nil && w.late.n != nil && w.late.from.exchange == e {
-			c.late = w.late.n.build(b)
+			c.late = w.late.n.buildBoxed(b)
 		}
 		b.begin = append(b.begin, c.reset)
 		b.end = append(b.end, c.flush)
@@ -136,8 +140,8 @@ func (g Grouped[K, T]) exchange(name string, a agg.Aggregation[T], e *plan.Excha
 			return c.addToSpan
 		case !g.windows.Simple():
 			c.layout = g.windows.time.Layout()
-			return func(rc *rec, v T) {
-				c.addToOpenWindows(rc, v)
+			return func(rc *rec) {
+				c.addToOpenWindows(rc)
 				c.endValue(rc)
 			}
 		}
@@ -145,19 +149,11 @@ func (g Grouped[K, T]) exchange(name string, a agg.Aggregation[T], e *plan.Excha
 	})
 }
 
-// groupKey identifies a group of values in a combine. With windows, start is the start of the window. If open windows
-// are hidden, it is the packed sliding.Span of the values. With a TTL in event time, start numbers a run of values during
-// which the key cannot expire (see ttl.Runs). Otherwise it is 0.
-type groupKey[K comparable] struct {
-	start int64
-	key   K
-}
-
 // combine pre-aggregates the values that one task sends to an exchange, like a combiner in MapReduce. It keeps the
 // partial aggregate of each group in a numbered slot of its table. When the task ends, it sends each partial aggregate
 // to the exchange as a delta.
-type combine[K comparable, T any] struct {
-	g       Grouped[K, T]
+type combine struct {
+	g       *aggregator
 	name    string
 	step    string
 	index   int
@@ -168,15 +164,18 @@ type combine[K comparable, T any] struct {
 	// canUncombine says that a failure of combined values makes the batch run again with uncombined set.
 	canUncombine bool
 
-	table    agg.Table[T]
-	newTable func() agg.Table[T]
-	locator  *locator
-	slots    map[groupKey[K]]int32
-	texts    keytable.Table // replaces slots for plain string keys, without windows or event-time TTL
-	keys     []byte         // the encoded keys, concatenated
-	ends     []int          // by slot: where its key ends in keys
-	live     []bool         // by slot: whether a value has been added; false only after a failure
-	cells    []byte
+	value any // the variable with the current value
+	key   *keyWriter
+	text  *string // the variable of the key if texts is used, and otherwise nil
+
+	table   boxedTable
+	locator *locator
+	slots   slotMap
+	texts   keytable.Table // replaces slots for plain string keys, without windows or event-time TTL
+	keys    []byte         // the encoded keys, concatenated
+	ends    []int          // by slot: where its key ends in keys
+	live    []bool         // by slot: whether a value has been added; false only after a failure
+	cells   []byte
 
 	combineMemory
 
@@ -188,7 +187,7 @@ type combine[K comparable, T any] struct {
 
 	// The remaining fields are used only with windows.
 	mark   plan.Watermark // rows of the windows that this watermark has closed are late
-	late   push[T]        // receives late rows; if nil, they are rejected
+	late   push[any]      // receives late rows; if nil, they are rejected
 	layout window.Layout
 	starts []int64
 	slides *sliding.Sender // nil unless the state hides its open windows
@@ -213,7 +212,7 @@ const checkEvery = 256
 
 // checkMemory estimates the size of the groups. If memory is short, it sends them early, provided that this cannot
 // change a result. Groups that cannot be sent early stay in memory, and the batch fails if they do not fit.
-func (c *combine[K, T]) checkMemory(rc *rec) {
+func (c *combine) checkMemory(rc *rec) {
 	const perGroup, copies = 192, 3
 	if n := len(c.ends); n > 0 && c.added > 2*c.sampledAt {
 		samples, size := min(n, 4), math.MaxInt
@@ -229,7 +228,7 @@ func (c *combine[K, T]) checkMemory(rc *rec) {
 	if c.locator != nil {
 		size += c.locator.origins.Bytes()
 	}
-	if table, ok := c.table.(aggport.Undoing); ok {
+	if table, ok := c.table.cells.(aggport.Undoing); ok {
 		size += table.UndoBytes()
 	}
 	if !c.canFlushEarly {
@@ -238,8 +237,8 @@ func (c *combine[K, T]) checkMemory(rc *rec) {
 		}
 	} else if c.account.Over(size) {
 		c.flush(rc)
-		c.table = c.newTable()
-		c.slots = map[groupKey[K]]int32{}
+		c.table = c.g.a.newTable()
+		c.slots = c.g.newSlots(c.key.variable)
 		c.texts = keytable.Table{}
 		c.keys = nil
 		c.ends = nil
@@ -249,21 +248,21 @@ func (c *combine[K, T]) checkMemory(rc *rec) {
 }
 
 // slotBytes returns the size of a slot's cells, or 0 for a user's accumulator that cannot be stored at present.
-func (c *combine[K, T]) slotBytes(slot int) int {
+func (c *combine) slotBytes(slot int) int {
 	switch {
 	case c.locator == nil:
-		c.cells = c.table.Append(c.cells[:0], slot)
+		c.cells = c.table.cells.Append(c.cells[:0], slot)
 		return len(c.cells)
-	case c.locator.encode(c.table, slot) == nil:
+	case c.locator.encode(c.table.cells, slot) == nil:
 		return len(c.locator.cells)
 	}
 	return 0
 }
 
-func (c *combine[K, T]) reset(rc *rec) {
+func (c *combine) reset(rc *rec) {
 	c.uncombined = c.p.exchanges[c.index].Ordered || slices.Contains(rc.tc.Uncombined, c.step)
 	if c.uncombined { // clearing the tables of a combined batch for each value would be slow
-		c.slots = map[groupKey[K]]int32{}
+		c.slots = c.g.newSlots(c.key.variable)
 		c.texts = keytable.Table{}
 	}
 	if c.g.windows != nil {
@@ -276,13 +275,13 @@ func (c *combine[K, T]) reset(rc *rec) {
 }
 
 // clear removes all groups.
-func (c *combine[K, T]) clear(rc *rec) {
+func (c *combine) clear(rc *rec) {
 	c.account = rc.tc.Space.Account()
 	c.added = 0
 	c.sampledAt = 0
-	c.table.Reset()
+	c.table.cells.Reset()
 	c.locator.reset()
-	clear(c.slots)
+	c.slots.clear()
 	c.texts.Reset()
 	c.keys = c.keys[:0]
 	c.ends = c.ends[:0]
@@ -293,36 +292,36 @@ func (c *combine[K, T]) clear(rc *rec) {
 	}
 }
 
-func (c *combine[K, T]) addWindowed(rc *rec, v T) {
+func (c *combine) addWindowed(rc *rec) {
 	w := c.g.windows.time
 	start := window.Start(rc.time, w.Size, w.Offset)
 	if c.mark.Closed(w.End(start)) && rc.canBeLate() {
-		c.tooLate(rc, v, start)
+		c.tooLate(rc, start)
 		return
 	}
-	c.put(rc, start, v)
+	c.put(rc, start)
 	c.endValue(rc)
 }
 
-func (c *combine[K, T]) add(rc *rec, v T) {
-	c.put(rc, 0, v)
+func (c *combine) add(rc *rec) {
+	c.put(rc, 0)
 	c.endValue(rc)
 }
 
 // endValue is called after a value has been added to all its groups.
-func (c *combine[K, T]) endValue(rc *rec) {
+func (c *combine) endValue(rc *rec) {
 	if c.uncombined {
 		c.sendValue(rc)
 	}
 }
 
-func (c *combine[K, T]) sendValue(rc *rec) {
+func (c *combine) sendValue(rc *rec) {
 	c.flush(rc)
 	c.clear(rc)
 }
 
-// put adds a value to its group in the window that begins at start, and reports whether it succeeded.
-func (c *combine[K, T]) put(rc *rec, start int64, v T) bool {
+// put adds the value to its group in the window that begins at start, and reports whether it succeeded.
+func (c *combine) put(rc *rec, start int64) bool {
 	c.added++
 	if c.added%checkEvery == 0 && rc.tc.Space != nil {
 		c.checkMemory(rc)
@@ -330,37 +329,33 @@ func (c *combine[K, T]) put(rc *rec, start int64, v T) bool {
 			rc.fail(c.runs.Check())
 		}
 	}
-	k := groupKey[K]{start: start}
-	if !c.careful {
-		k.key = (*c.g.key)(v)
-	} else if !rc.guard("group by", func() { k.key = (*c.g.key)(v) }) {
+	if !c.key.compute(rc, "group by", c.value) {
 		return false
 	}
 	if c.timed {
-		c.runKey, _ = c.encode(c.runKey[:0], k) // the key is encoded again below, which reports any error
-		k.start = int64(c.runs.Of(c.runKey, rc.time))
+		c.runKey, _ = c.encode(c.runKey[:0], start) // the key is encoded again below, which reports any error
+		start = int64(c.runs.Of(c.runKey, rc.time))
 	}
 	var slot int32
 	var known bool
-	text, byText := any(&k.key).(*string)
-	byText = byText && c.g.windows == nil && !c.timed
+	byText := c.text != nil
 	if byText {
 		// texts numbers its keys from 0, as the table numbers its slots. The two stay in step, because encoding a
 		// string cannot fail and so each new key gets a slot below.
-		slot = c.texts.Number(mem.Bytes(*text))
+		slot = c.texts.Number(mem.Bytes(*c.text))
 		known = int(slot) < len(c.ends)
 	} else {
-		slot, known = c.slots[k]
+		slot, known = c.slots.get(start)
 	}
 	if !known {
-		keys, err := c.encode(c.keys, k)
+		keys, err := c.encode(c.keys, start)
 		if err != nil {
 			rc.bad("group by", err)
 			return false
 		}
-		slot = int32(c.table.New())
+		slot = int32(c.table.cells.New())
 		if !byText {
-			c.slots[k] = slot
+			c.slots.set(start, slot)
 		}
 		c.ends = append(c.ends, len(keys))
 		c.keys = keys
@@ -370,7 +365,7 @@ func (c *combine[K, T]) put(rc *rec, start int64, v T) bool {
 		rc.tc.Keys.Take(c.index, c.groupKeyOf(int(slot)))
 	}
 	if c.careful || c.uncombined && c.canUncombine {
-		ok := c.addCarefully(rc, k, slot, v)
+		ok := c.addCarefully(rc, slot)
 		switch {
 		case c.timed && ok:
 			c.latest.Note(int(slot), rc.time)
@@ -379,11 +374,11 @@ func (c *combine[K, T]) put(rc *rec, start int64, v T) bool {
 		}
 		return ok
 	}
-	if err := c.table.Add(int(slot), v); err != nil {
+	if err := c.table.add(int(slot), c.value); err != nil {
 		if isBadRecord(err) && rc.tc.OnBad != plan.Stop {
 			panic(err) // reruns the task in careful mode, which can undo a partial Add
 		}
-		c.fail(rc, k, err)
+		c.fail(rc, err)
 		return false
 	}
 	c.live[slot] = true
@@ -395,7 +390,7 @@ func (c *combine[K, T]) put(rc *rec, start int64, v T) bool {
 }
 
 // groupKeyOf returns the encoded key of a slot, without its window.
-func (c *combine[K, T]) groupKeyOf(slot int) []byte {
+func (c *combine) groupKeyOf(slot int) []byte {
 	start := 0
 	if slot > 0 {
 		start = c.ends[slot-1]
@@ -412,17 +407,17 @@ func windowKeyBytes(w *state.Window) int {
 	return len(w.Columns()) * len(value.AppendKeyTime(nil, 0))
 }
 
-func (c *combine[K, T]) addCarefully(rc *rec, k groupKey[K], slot int32, v T) bool {
+func (c *combine) addCarefully(rc *rec, slot int32) bool {
 	var ok bool
 	var err error
 	if c.canUncombine {
-		ok, err = c.addToPartial(rc, int(slot), v)
+		ok, err = c.addToPartial(rc, int(slot))
 	} else {
-		ok, err = addCarefully(rc, c.table, c.locator, int(slot), c.step, v)
+		ok, err = addCarefully(rc, c.table, c.locator, int(slot), c.step, c.value)
 	}
 	switch {
 	case err != nil:
-		c.fail(rc, k, err)
+		c.fail(rc, err)
 	case ok:
 		c.live[slot] = true
 		c.locator.note(rc, int(slot))
@@ -433,13 +428,13 @@ func (c *combine[K, T]) addCarefully(rc *rec, k groupKey[K], slot int32, v T) bo
 
 // addToPartial is addCarefully for an agg.Combine. If its second function fails, the fault may be that of an earlier
 // value, and only the key's stored value can show that. The task then fails, and the batch runs again uncombined.
-func (c *combine[K, T]) addToPartial(rc *rec, slot int, v T) (ok bool, err error) {
-	cause := catch(func() { err = c.table.Add(slot, v) })
+func (c *combine) addToPartial(rc *rec, slot int) (ok bool, err error) {
+	cause := catch(func() { err = c.table.add(slot, c.value) })
 	if cause == nil {
-		return err == nil && c.locator.accepts(rc, c.table, slot), err
+		return err == nil && c.locator.accepts(rc, c.table.cells, slot), err
 	}
-	alone := c.newTable()
-	failsAlone := catch(func() { err = alone.Add(alone.New(), v) }) != nil
+	alone := c.g.a.newTable()
+	failsAlone := catch(func() { err = alone.add(alone.cells.New(), c.value) }) != nil
 	if failsAlone || asTransient(cause, c.step) != nil {
 		rc.bad(c.step, cause)
 		return false, nil
@@ -449,21 +444,21 @@ func (c *combine[K, T]) addToPartial(rc *rec, slot int, v T) (ok bool, err error
 	return false, nil
 }
 
-// addCarefully adds v to a slot, and restores the slot if v turns out to be a bad record. In that case it applies the
+// addCarefully adds a boxed value to a slot, and restores the slot if it is a bad record. In that case it applies the
 // bad-record policy and returns false with a nil error. It returns any other error to the caller.
-func addCarefully[T any](rc *rec, table agg.Table[T], l *locator, slot int, step string, v T) (ok bool, err error) {
+func addCarefully(rc *rec, table boxedTable, l *locator, slot int, step string, box any) (ok bool, err error) {
 	undoes := l.undoes(rc, step)
 	if undoes {
-		table.Save(slot)
+		table.cells.Save(slot)
 	}
-	if rc.guard(step, func() { err = table.Add(slot, v) }) {
+	if rc.guard(step, func() { err = table.add(slot, box) }) {
 		if !isBadRecord(err) {
 			return err == nil, err
 		}
 		rc.bad(step, err)
 	}
 	if undoes {
-		if cause := catch(func() { table.Restore(slot) }); cause != nil {
+		if cause := catch(func() { table.cells.Restore(slot) }); cause != nil {
 			rc.fail(batch.NewError(batch.Permanent, batch.CodeUserError, step,
 				fmt.Errorf("a value that was accepted fails when it is added again: %w", cause),
 				"make the functions depend only on their arguments; nothing of this batch was applied"))
@@ -477,29 +472,30 @@ func isBadRecord(err error) bool {
 	return errors.As(err, &e) && e.Code == batch.CodeBadRecord
 }
 
-func (c *combine[K, T]) fail(rc *rec, k groupKey[K], err error) {
+func (c *combine) fail(rc *rec, err error) {
+	key := reflect.ValueOf(c.key.variable).Elem().Interface()
 	code := batch.CodeUserError
 	if e, ok := errors.AsType[*batch.Error](err); ok {
 		code = e.Code
 	}
-	rc.fail(batch.NewError(batch.Permanent, code, "aggregate", fmt.Errorf("state %s, key %v: %w", c.name, k.key, err),
+	rc.fail(batch.NewError(batch.Permanent, code, "aggregate", fmt.Errorf("state %s, key %v: %w", c.name, key, err),
 		"the state is as it was before this batch; use a wider type").At(rc.tc.Partition, rc.offset))
 }
 
-func (c *combine[K, T]) encode(dst []byte, k groupKey[K]) ([]byte, error) {
-	g := &c.g
+func (c *combine) encode(dst []byte, start int64) ([]byte, error) {
+	g := c.g
 	if c.slides != nil {
-		dst = c.slides.AppendSpan(dst, sliding.Unpack(k.start))
+		dst = c.slides.AppendSpan(dst, sliding.Unpack(start))
 	} else if g.windows != nil {
-		dst = value.AppendKeyTime(dst, k.start)
+		dst = value.AppendKeyTime(dst, start)
 		if w := g.windows.time; w.Slide != 0 {
-			dst = value.AppendKeyTime(dst, w.End(k.start))
+			dst = value.AppendKeyTime(dst, w.End(start))
 		}
 	}
-	return g.codec.Encode(dst, k.key)
+	return c.key.codec.Append(dst)
 }
 
-func (c *combine[K, T]) flush(rc *rec) {
+func (c *combine) flush(rc *rec) {
 	c.account.Release()
 	if c.timed {
 		c.runs.End()
@@ -515,7 +511,7 @@ func (c *combine[K, T]) flush(rc *rec) {
 		if c.timed {
 			cells = c.runs.AppendSpan(cells, c.latest[slot])
 		}
-		c.cells = c.locator.appendDelta(rc, cells, c.table, slot, key)
+		c.cells = c.locator.appendDelta(rc, cells, c.table.cells, slot, key)
 		if err := c.send(rc, key, c.cells); err != nil {
 			rc.fail(batch.NewError(batch.Permanent, batch.CodeBatchTooLarge, "aggregate", err, "lower the batch's MaxRecords"))
 			return
@@ -523,7 +519,7 @@ func (c *combine[K, T]) flush(rc *rec) {
 	}
 }
 
-func (c *combine[K, T]) send(rc *rec, key, cells []byte) error {
+func (c *combine) send(rc *rec, key, cells []byte) error {
 	if c.slides != nil {
 		return c.slides.Send(key, cells)
 	}
@@ -541,12 +537,13 @@ type Total[K comparable, R any] struct {
 // on a row, that row is a bad record, which represents all records of its key in the batch.
 func BatchAggregate[R any, K comparable, T any](g Grouped[K, T], name string, a agg.Aggregation[T]) Stream[Total[K, R]] {
 	p := g.s.p
-	a = watchedAggregation(p, new("batch aggregate "+name), a)
+	grouped := aggregatorOf(g, "batch aggregate ", name, a)
+	a = grouped.a.of.(agg.Aggregation[T])
 	p.checkName("batch aggregate", name)
 	if p.hasStage(name) {
 		p.errorf("two batch aggregates are named %q", name)
 	}
-	out := Stream[Total[K, R]]{n: &node[Total[K, R]]{}, flow: &flow{p: p, sources: g.s.sources}}
+	out := Stream[Total[K, R]]{n: newNode[Total[K, R]](""), flow: &flow{p: p, sources: g.s.sources}}
 	step := ""
 	out.trail = g.s.trail.downstream(&step)
 	out.trail.id = stepID{plan.VersionOfStep, name}
@@ -559,13 +556,13 @@ func BatchAggregate[R any, K comparable, T any](g Grouped[K, T], name string, a 
 	if g.codec == nil {
 		return out
 	}
-	written := cellWriters(cellTypes(a))
+	written := cellWriters(cellTypes(grouped.a))
 	if _, err := decoderOf[R](a.Columns(), written); err != nil {
 		p.errorf("batch aggregate %s: %w", name, err)
 		return out
 	}
-	p.noteCells("batch aggregate "+name, cellTypes(a))
-	p.sendsCells(cellTypes(a))
+	p.noteCells("batch aggregate "+name, cellTypes(grouped.a))
+	p.sendsCells(cellTypes(grouped.a))
 	e := plan.NewExchange(name, a.Merge)
 	own := p.customOf("aggregate "+name, a)
 	if own != nil {
@@ -579,11 +576,11 @@ func BatchAggregate[R any, K comparable, T any](g Grouped[K, T], name string, a 
 			panic(err) // the same call succeeded above
 		}
 		return &stageTask[K, R]{
-			chains: chains[Total[K, R]]{n: out.n}, name: name, key: g.codec,
+			chains: chains{n: out.n}, name: name, key: g.codec,
 			total: a.Update, custom: newCustomTotal(own), dec: dec,
 		}
 	}
-	g.exchange(name, a, e)
+	grouped.exchange(e)
 	step = "batch aggregate " + aggregateNames(a.Columns()) + " by " + columnNames(g.codec.Columns())
 	p.describe("  batch aggregate %s: %s", name, aggregateNames(a.Columns()))
 	p.report.dependsOnBatches(&name, perBatch)
@@ -592,7 +589,7 @@ func BatchAggregate[R any, K comparable, T any](g Grouped[K, T], name string, a 
 
 // stageTask emits the totals of one shard of a BatchAggregate.
 type stageTask[K comparable, R any] struct {
-	chains[Total[K, R]]
+	chains
 	name   string
 	key    *value.Codec[K]
 	total  func(dst, old, delta []byte) ([]byte, error) // turns a merged delta into the cells of the total
@@ -630,7 +627,7 @@ func (t *stageTask[K, R]) Row(key, delta []byte) error {
 	t.rc.offset = t.row
 	t.rc.time = txstate.NoTime
 	t.row++
-	t.forward(v)
+	forward(&t.chains, v)
 	return t.rc.err
 }
 

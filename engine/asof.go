@@ -24,24 +24,29 @@ import (
 // The duration counts back from the lowest watermark of the table and of the streams that look it up, so a stream that
 // lags still finds its versions.
 func (t Table[K, V]) History(keep time.Duration) Table[K, V] {
+	keepHistory(t.tableDef, keep)
+	return t
+}
+
+func keepHistory(t *tableDef, keep time.Duration) {
 	s := t.rows
 	switch {
 	case s == nil:
-		t.needsLatest("History")
-		return t
+		needsLatest(t, "History")
+		return
 	case s.refuses("History"):
-		return t
+		return
 	case s.history > 0 || s.hasTTL():
 		t.p.errorf("History: table %s already has a history or a TTL", t.name)
-		return t
+		return
 	case keep <= 0:
 		t.p.errorf("History: table %s: the duration is %s; it must be positive", t.name, keep)
-		return t
+		return
 	case !s.timed:
 		t.p.errorf("History: table %s: its stream has no event time; call EventTime on each source", t.name)
-		return t
+		return
 	case s.captured != nil && !s.captured.mirror(s, "History", func(o *cdc.Options) { o.History = true }):
-		return t
+		return
 	}
 	if s.captured != nil {
 		ignoreSnapshots(s.sources)
@@ -56,7 +61,6 @@ func (t Table[K, V]) History(keep time.Duration) Table[K, V] {
 		t.p.define(s.trail, name, "latest")
 	}
 	t.p.describe("  table %s keeps a history of %s", t.name, keep)
-	return t
 }
 
 // LookupAsOf joins each value with the row that its key had in a table at the value's event time: a temporal join. The
@@ -99,7 +103,7 @@ func LookupAsOf[T any, K comparable, V, R any](
 	out := outputOf[R](o)
 	out.timed = true
 	out.n.nullKeys = separateNulls[K](o.e, plan.HasNull)
-	stageOf(o.e, out, func(t *operatorTask[R], key, b []byte) error {
+	stageOf(o.e, out, func(t *operatorTask, key, b []byte) error {
 		at, b, err := value.DecodeBinary(b)
 		if err != nil {
 			return err
@@ -116,7 +120,7 @@ func LookupAsOf[T any, K comparable, V, R any](
 		carried.mayBeLate = false // it was on time when it began to wait
 		t.rc.from, t.rc.wire = carried.from, carried.wire
 		if t.call(func() { r = f(v, found) }) {
-			t.pass(r, carried)
+			passOn(&t.rowsTask, r, carried)
 		}
 		t.rc.from, t.rc.wire = nil, nil
 		return nil
@@ -138,18 +142,18 @@ type asOf[T any, K comparable, V any] struct {
 func newAsOf[T any, K comparable, V any](t Table[K, V], function, name string, in input) *asOf[T, K, V] {
 	table := t.rows
 	if table == nil {
-		t.needsLatest(function)
+		needsLatest(t.tableDef, function)
 		return nil
 	}
 	o := newOperator(name, in, input{table.p, lookedUp(table.sources), table.trail, table.timed})
 	o.p.inflows.hidden = true // the operator reads the table, which sends it no rows
 	keys, errKeys := value.KeyOf[K]()
-	rows, errRows := t.reader()
+	rows, errRows := readerOf[V](t.tableDef)
 	wire, errWire := value.WireOf[T]()
 	switch err := cmp.Or(errKeys, errRows, errWire); {
 	case err != nil:
 		o.p.errorf("%s %s: %w", function, name, err)
-	case table.updated:
+	case table.updater != nil:
 		o.p.errorf("%s %s: table %s keeps no earlier versions; send the updater's results to Latest, "+
 			"and call History on that table", function, name, t.name)
 	case table.history == 0:

@@ -7,20 +7,29 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// The compiler instantiates every method of Stream, and all generic code that it calls, for each type of value in a
-// program, even if the program never calls the method. To keep builds fast, those methods have little generic code.
-// The operators that only move values between tasks are written once, for boxed values. A boxed value is an any that
-// holds a pointer to the value.
+// The compiler compiles generic code again in each package and for each type that uses it. That includes every method of
+// a generic type, every promoted method, and all that they call, even if the program never calls them. A closure is
+// copied to each place where its function is inlined. These rules keep the builds of users fast:
+//
+//   - A generic type has only the methods that users call, and embeds nothing that has methods.
+//   - A generic function has only the lines that need the type, and leaves the others to ordinary functions.
+//   - Those take boxed values. A boxed value is an any that holds a pointer to the value. It is valid only during the call
+//     that receives it.
+//   - A small generic function with a closure is marked go:noinline. So is a small function that generic code calls.
+
+// attachBoxed adds a consumer of the boxed values of s.
+func (s anyStream) attachBoxed(f func(b *builder) push[any]) {
+	s.attach(builtConsumer(func(b *builder) any { return s.n.of.box(s.n.of.newVariable(), f(b)) }))
+}
 
 // mover is an operator that sends the values of a stream to other tasks, which emit them unchanged.
 type mover struct {
-	// in has the boxed input. A value is valid only during the call that receives it.
-	in  Stream[any]
+	in  anyStream
 	typ reflect.Type // of the values
 
-	out  *flow
-	step *stepName
-	emit boxedNode
+	out     *flow
+	step    *stepName
+	results *node
 
 	// These are set by begin.
 	exchange *plan.Exchange
@@ -28,34 +37,19 @@ type mover struct {
 	wire     *value.AnyWire
 }
 
-// moveKind is a kind of mover with its settings. These are structs, because a function that returns a closure would be
-// inlined into the methods of Stream, together with that closure.
+// moveKind is a kind of mover with its settings.
 type moveKind interface {
 	declare(m *mover)
 }
 
-// move returns the stream after a mover.
-func move[T any](s Stream[T], kind moveKind) Stream[T] {
-	out := &node[T]{}
-	m := newMover(s.flow, reflect.TypeFor[T](), &out.stepName, func(b *builder) push[any] {
-		next := out.build(b)
-		return func(rc *rec, v any) { next(rc, *v.(*T)) }
-	})
+// move returns the parts of the stream after a mover.
+//
+//go:noinline
+func move(in *flow, n *node, kind moveKind) (*flow, *node) {
+	results := n.of.newNode("")
+	m := &mover{in: anyStream{in, n}, typ: n.of.Type, step: &results.stepName, results: results}
 	kind.declare(m)
-	for _, consumer := range m.in.n.outs {
-		attach(s, func(b *builder) push[T] {
-			next, box := consumer(b), new(T)
-			return func(rc *rec, v T) {
-				*box = v
-				next(rc, box)
-			}
-		})
-	}
-	return Stream[T]{flow: m.out, n: out}
-}
-
-func newMover(in *flow, typ reflect.Type, step *stepName, emit boxedNode) *mover {
-	return &mover{in: Stream[any]{flow: in, n: &node[any]{}}, typ: typ, step: step, emit: emit}
+	return m.out, results
 }
 
 // begin adds the operator's exchange to the pipeline. It fails if the values cannot be sent.
@@ -69,21 +63,20 @@ func (m *mover) begin(kind string) (err error) {
 }
 
 // send makes the upstream tasks send each value to the partitions that place chooses, out of n.
-func (m *mover) send(n int, place func(*builder) placer[any]) {
-	encode := func(dst []byte, v *any) ([]byte, error) { return m.wire.Append(dst, *v) }
-	sendRows(m.in, m.exchange, m.index, 0, n, encode, place)
+func (m *mover) send(n int, place func(*builder) placer) {
+	m.in.sendRows(m.exchange, m.index, 0, n, m.wire, place)
 }
 
 // rowChoice selects the rows of a partition to emit, and returns them in output order. vals holds the boxed values,
 // indexed by row.at.
-type rowChoice func(t *rowsTask[any], vals []any, rows []row) []row
+type rowChoice func(t *rowsTask, vals []any, rows []row) []row
 
 // receive defines the tasks of the partitions. Each partition is a shard, whose only group has all its rows.
 func (m *mover) receive(choose rowChoice) {
 	m.exchange.Next = func() plan.StageTask {
 		received := &boxedSide{typ: m.typ, wire: m.wire}
-		t := &rowsTask[any]{chains: chains[any]{n: m.emit}, stage: m.exchange, sides: []side{received}}
-		t.take = func(t *rowsTask[any], _ []byte, rows []row) error {
+		t := &rowsTask{chains: chains{n: boxedNode{m.results}}, stage: m.exchange, sides: []side{received}}
+		t.take = func(t *rowsTask, _ []byte, rows []row) error {
 			t.rc.key = nil // a rejected row is identified by its own location
 			return passAll(t, received.vals, choose(t, received.vals, rows))
 		}
@@ -91,10 +84,10 @@ func (m *mover) receive(choose rowChoice) {
 	}
 }
 
-// boxedNode builds the function that passes boxed values to the consumers of a node.
-type boxedNode func(*builder) push[any]
+// boxedNode starts a chain that takes boxed values.
+type boxedNode struct{ n *node }
 
-func (n boxedNode) build(b *builder) push[any] { return n(b) }
+func (n boxedNode) build(b *builder) any { return n.n.buildBoxed(b) }
 
 // boxedSide is like sideOf for boxed values.
 type boxedSide struct {

@@ -60,8 +60,8 @@ func Call[T any, K comparable, V, R any](
 	e.Next = func() plan.StageTask {
 		reader := &answerReader[K, V]{service: service, call: name, state: answers, shares: settings.sharesAnswers}
 		values := &carriedSide[T]{wire: wire}
-		t := &rowsTask[R]{chains: chains[R]{n: out.n}, stage: e, sides: []side{values}}
-		t.take = func(t *rowsTask[R], key []byte, rows []row) error {
+		t := &rowsTask{chains: chains{n: out.n}, stage: e, sides: []side{values}}
+		t.take = func(t *rowsTask, key []byte, rows []row) error {
 			answer, refusal, err := reader.read(key)
 			if err != nil {
 				return err
@@ -72,7 +72,7 @@ func Call[T any, K comparable, V, R any](
 			if refusal != nil {
 				t.rc.bad(name, refusal)
 			} else if t.rc.guard(name, func() { result = join(values.value, answer) }) {
-				t.pass(result, r)
+				passOn(t, result, r)
 			}
 			t.rc.from, t.rc.wire = nil, nil
 			return nil

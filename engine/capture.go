@@ -27,7 +27,7 @@ func Capture[K comparable, V any](
 	s Stream[codec.ChangeEvent[V]], name string, key func(V) K, keyName ...string,
 ) Table[K, V] {
 	p := s.p
-	t := Table[K, V]{p: p, name: name}
+	t := Table[K, V]{&tableDef{p: p, name: name}}
 	p.addState(name)
 	keys, err := value.KeyOf[K](keyName...)
 	if err != nil {
@@ -48,7 +48,12 @@ func Capture[K comparable, V any](
 	}
 	for _, source := range s.sources {
 		source = source.declared()
-		source.changeOp = func(e codec.ChangeEvent[V]) codec.ChangeOp { return e.Op }
+		source.changeOp = func(box any) (op codec.ChangeOp) {
+			if e, ok := box.(*codec.ChangeEvent[V]); ok {
+				op = e.Op
+			}
+			return op
+		}
 	}
 	x, step := plan.Table(name, schema), "capture "+name
 	p.watchKey(&step, probe.Func1(&key))

@@ -46,7 +46,7 @@ func (s *carriedSide[T]) add(b []byte) ([]byte, int, error) {
 
 // readCarried decodes what a carrier has encoded, in a task that has no other sides. The row is valid until the next
 // call.
-func readCarried[T, R any](t *rowsTask[R], wire *value.Wire[T], b []byte) (v T, _ *row, _ error) {
+func readCarried[T any](t *rowsTask, wire *value.Wire[T], b []byte) (v T, _ *row, _ error) {
 	if t.sides == nil {
 		t.sides = []side{&carriedSide[T]{wire: wire}}
 	}

@@ -16,7 +16,7 @@ func TestACarriedRowKeepsNothingOfThePreviousOne(t *testing.T) {
 	}
 	stage := batch.Partition{Source: "a stage", Number: 7}
 	c := &carrier[pair]{wire: wire, keepsTimestamps: true}
-	var task rowsTask[pair]
+	var task rowsTask
 	for _, sent := range []struct {
 		from  origin
 		value pair

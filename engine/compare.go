@@ -11,12 +11,14 @@ import (
 // emits the first by source id, topic, partition and offset. All fields of T must be exported. If compare panics, the
 // later value is a bad record; the first value is compared with itself.
 func (s Stream[T]) BatchMin(compare func(a, b T) int) Stream[T] {
-	return move(s, extreme{kind: "batch_min", compare: compareBoxed(s.p, "batch_min", compare)})
+	s.flow, s.n = move(s.flow, s.n, extreme{kind: "batch_min", compare: compareBoxed(s.p, "batch_min", compare)})
+	return s
 }
 
 // BatchMax is like [Stream.BatchMin] for the greatest value.
 func (s Stream[T]) BatchMax(compare func(a, b T) int) Stream[T] {
-	return move(s, extreme{kind: "batch_max", compare: compareBoxed(s.p, "batch_max", compare), greatest: true})
+	s.flow, s.n = move(s.flow, s.n, extreme{kind: "batch_max", compare: compareBoxed(s.p, "batch_max", compare), greatest: true})
+	return s
 }
 
 // BatchMinBy emits the first value of each batch for which by is least. NaN is less than any number.
@@ -54,7 +56,7 @@ func (x extreme) declare(m *mover) {
 		p.errorf("%s: %w", x.kind, err)
 		return
 	}
-	attach(m.in, func(b *builder) push[any] { return x.sendBest(b, m) })
+	m.in.attachBoxed(func(b *builder) push[any] { return x.sendBest(b, m) })
 	m.receive(x.choose)
 }
 
@@ -98,7 +100,7 @@ func (x extreme) sendBest(b *builder, m *mover) push[any] {
 }
 
 // choose is a rowChoice that picks the best value of all tasks.
-func (x extreme) choose(t *rowsTask[any], vals []any, rows []row) []row {
+func (x extreme) choose(t *rowsTask, vals []any, rows []row) []row {
 	best := 0
 	for i := range rows {
 		replaces := false

@@ -87,6 +87,9 @@ func (c Conversion) checkKey(p *Pipeline) error {
 	if stored := p.storedIn(c.state).named(storedKey); stored.codec.Go != c.key {
 		return fmt.Errorf("the function takes the key %s, but the state has %s", c.key, stored.GoName)
 	}
+	if len(c.keyColumns) != len(p.keyedSchema(c.state).Key) {
+		return errors.New("ConvertKeyed cannot pass the windows of an updater; use Convert instead")
+	}
 	return nil
 }
 
@@ -119,7 +122,7 @@ func (r reshaping) withKeys(plain rewriters, keyColumns int) rewriters {
 		k.ofValues = &r.conversions[how.Conversion]
 	}
 	all := rewriters{plan.RoleNamed: k.rewriteCurrent}
-	for _, role := range []plan.Role{plan.RoleTTL, plan.RoleHistory, plan.RoleIndex, plan.RoleTimers} {
+	for _, role := range []plan.Role{plan.RoleTTL, plan.RoleHistory, plan.RoleIndex, plan.RoleTimers, plan.RoleAlarm} {
 		all[role] = func(row plan.StoredRow) ([]byte, error) { return k.rewriteCompanion(role, row, plain[role]) }
 	}
 	return all
@@ -165,7 +168,7 @@ func (k keyedRewrite) rewriteCompanion(role plan.Role, row plan.StoredRow, rewri
 		return nil, err
 	case exists:
 		_, err = k.rewriteCurrent(plan.StoredRow{Key: key, Value: current})
-	case role == plan.RoleTimers:
+	case role == plan.RoleTimers || role == plan.RoleAlarm:
 		err = k.checkWithoutValue(key)
 	}
 	if err != nil || rewrite == nil {

@@ -40,11 +40,11 @@ func Dedup[K comparable, T any](s Stream[T], name string, key func(T) K, ttl ...
 	out := outputOf[T](o)
 	out.timed = s.timed
 	out.n.nullKeys = nullKeys
-	stageOf(o.e, out, func(t *operatorTask[T], _, b []byte) error {
+	stageOf(o.e, out, func(t *operatorTask, _, b []byte) error {
 		v, r, err := readCarried(&t.rowsTask, wire, b)
 		if err == nil {
 			t.rc.key = nil // a rejected value is identified by its record
-			t.pass(v, r)
+			passOn(&t.rowsTask, v, r)
 		}
 		return err
 	})
@@ -67,7 +67,7 @@ func DedupLast[K comparable, T any](s Stream[T], name string, key func(T) K, ttl
 	from := newProducer(o.e, o.index, o.e.OwnState().Schema.Key)
 	o.p.report.updating(name, columnNames(from.key))
 	o.obstacle = "DedupLast stores only keys, unlike Latest"
-	readableStageOf(o, out, func(t *operatorTask[identified[T]], key, b []byte) error {
+	readableStageOf(o, out, func(t *operatorTask, key, b []byte) error {
 		key, b = dedup.ReadLast(*nullKeys, key, b)
 		id := from.changed(&t.rc, key, &t.buf)
 		if b == nil { // the key has expired
@@ -75,7 +75,7 @@ func DedupLast[K comparable, T any](s Stream[T], name string, key func(T) K, ttl
 		}
 		v, r, err := readCarried(&t.rowsTask, wire, b)
 		if err == nil {
-			t.pass(identified[T]{id, v}, r)
+			passOn(&t.rowsTask, identified[T]{id, v}, r)
 		}
 		return err
 	})

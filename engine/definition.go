@@ -177,7 +177,7 @@ func (p *Pipeline) definition() *plan.Definition {
 		}
 		if t := s.plan.Time; t != nil {
 			part.Settings = append(part.Settings,
-				plan.Setting{Name: "time", Value: "a function" + s.timeVersion},
+				plan.Setting{Name: "time", Value: "a function" + s.timeSteps + s.timeVersion},
 				plan.Setting{Name: "lateness", Value: t.Lateness.String(), Policy: true},
 				plan.Setting{Name: "idle", Value: or(t.Idle, plan.DefaultIdle).String(), Policy: true},
 				plan.Setting{Name: "future", Value: or(t.Future, plan.DefaultFuture).String(), Policy: true})

@@ -38,7 +38,7 @@ func (s *stateRows) storesResults() {
 		kind = plan.RetainedWindows
 	}
 	s.p.storesResults(s.exchange, kind, func() plan.StageTask {
-		return &resultTask{chains: chains[stateRow]{n: s.rows}, name: s.name, decode: timedRow(w), total: s.exchange.Total != nil}
+		return &resultTask{chains: chains{n: s.rows}, name: s.name, decode: timedRow(w), total: s.exchange.Total != nil}
 	})
 }
 

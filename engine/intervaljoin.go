@@ -125,7 +125,7 @@ func joinSides[K comparable, A, B, R any](j intervalJoin[A, B, R], a *Side[K, A]
 	if a.g.windows != nil || b.g.windows != nil {
 		a.g.s.p.errorf("%s: a side is grouped by window; use GroupBy", j.kind)
 	}
-	return joinInTime(j, a.g.s, b.g.s, a.g.keyOf, b.g.keyOf)
+	return joinInTime(j, a.g.s, b.g.s, keyOf(a.g), keyOf(b.g))
 }
 
 // intervalJoin holds the settings in which the kinds of interval join differ.
@@ -211,7 +211,7 @@ func joinInTime[K comparable, A, B, R any](
 	}
 	p.storesWaiting(&e.OwnState().Schema, reflect.TypeFor[K](), reflect.TypeFor[A](), right)
 	sendTimed(b, e, index, 1, &out.n.stepName, wireB, keyed(keys, keyB))
-	stageOf(e, out, func(t *operatorTask[R], _, encoded []byte) error {
+	stageOf(e, out, func(t *operatorTask, _, encoded []byte) error {
 		joined, err := join.ReadMatch(encoded)
 		if err != nil {
 			return err
@@ -220,7 +220,7 @@ func joinInTime[K comparable, A, B, R any](
 		right, errRight := decodeSide(wireB, joined.Has[1], joined.Rows[1])
 		var r R
 		if err = cmp.Or(errLeft, errRight); err == nil && t.call(func() { r = j.f(left, right) }) {
-			t.send(r, joined.Time, false)
+			emitTimed(&t.rowsTask, r, joined.Time, false)
 		}
 		return err
 	})

@@ -54,14 +54,14 @@ func BatchFullJoin[K comparable, A, B, R any](a Stream[A], b Stream[B], keyA fun
 // BatchAntiJoin keeps the values of a for which b has none with the same key in the batch.
 func BatchAntiJoin[K comparable, A, B any](a Stream[A], b Stream[B], keyA func(A) K, keyB func(B) K) Stream[A] {
 	l, r := Inner(GroupBy(a, keyA)), Outer(GroupBy(b, keyB))
-	out := reduce("anti_join", []AnySide[K]{l, r}, func(*reduction, string) taker[K, A] {
-		return func(t *rowsTask[A], _ K, rows []row, matchless bool) {
+	out := reduce[A]("anti_join", []AnySide[K]{l, r}, func(*reduction, string) taker[K] {
+		return func(t *rowsTask, _ K, rows []row, matchless bool) {
 			if t.sides[1].size() > 0 && !matchless {
 				return
 			}
 			for _, r := range rows {
 				if r.side == 0 {
-					t.send(t.sides[0].(*sideOf[A]).vals[r.at], r.time, r.mayBeLate)
+					emitTimed(t, t.sides[0].(*sideOf[A]).vals[r.at], r.time, r.mayBeLate)
 				}
 			}
 		}
@@ -91,8 +91,8 @@ func BatchMultiJoin[K comparable, R any](f func(j *Joined[K]) R, first AnySide[K
 }
 
 func joinBatch[K comparable, R any](kind string, sides []AnySide[K], f func(j *Joined[K]) R) Stream[R] {
-	out := reduce(kind, sides, func(r *reduction, step string) taker[K, R] {
-		return func(t *rowsTask[R], key K, rows []row, matchless bool) {
+	out := reduce[R](kind, sides, func(r *reduction, step string) taker[K] {
+		return func(t *rowsTask, key K, rows []row, matchless bool) {
 			j := &Joined[K]{Key: key, of: r, sides: t.sides, at: slices.Repeat([]int{-1}, len(t.sides))}
 			c := combiner{rows: rows, places: make([][]int, len(t.sides)), at: j.at}
 			for i := range rows {
@@ -106,7 +106,7 @@ func joinBatch[K comparable, R any](kind string, sides []AnySide[K], f func(j *J
 			c.emit = func(time int64, mayBeLate bool) bool {
 				var v R
 				if t.rc.guard(step, func() { v = f(j) }) {
-					t.send(v, time, mayBeLate)
+					emitTimed(t, v, time, mayBeLate)
 				}
 				return t.rc.err == nil
 			}

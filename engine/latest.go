@@ -43,40 +43,42 @@ func LatestEntries[K comparable, V any](s Stream[codec.Entry[K, V]], name string
 // Remove makes a value for which f is true delete its key from a table of [Latest] or [Capture]. A later value can
 // bring the key back. For Capture, f gets the whole row, including the values that an update has not sent again.
 func (t Table[K, V]) Remove(f func(V) bool) Table[K, V] {
-	s := t.rows
-	if s == nil {
-		t.needsLatest("Remove")
-		return t
-	}
-	f = watchedAs(t.p, "condition", new("table "+t.name), f)
-	switch {
-	case s.refuses("Remove"):
-		return t
-	case s.remove != nil:
-		t.p.errorf("Remove: table %s already has a condition", t.name)
-		return t
-	case s.captured != nil && !s.captured.mirror(s, "Remove", func(o *cdc.Options) { o.Hides = onStoredRow(t, f) }):
-		return t
-	}
-	s.remove = f
-	t.p.addStep(t.name, "remove")
-	t.p.describe("  table %s removes rows by a condition", t.name)
+	removeRows(t.tableDef, reflect.TypeFor[V](), probe.Func1(&f), func(box any) bool { return f(*box.(*V)) })
 	return t
 }
 
-// onStoredRow adapts a condition to encoded rows. The table's declaration has already checked that V is a valid row
-// type.
-func onStoredRow[K comparable, V any](
-	t Table[K, V], f func(V) bool,
-) func(*plan.KeyContext, []byte) (bool, bool, error) {
-	rows, _ := value.RowOf[V]()
+// removeRows implements Table.Remove. holds takes a boxed row of the given type.
+func removeRows(t *tableDef, row reflect.Type, function *probe.Function, holds func(box any) bool) {
+	s := t.rows
+	if s == nil {
+		needsLatest(t, "Remove")
+		return
+	}
+	t.p.watchAs("condition", new("table "+t.name), function)
+	switch {
+	case s.refuses("Remove"):
+		return
+	case s.remove != nil:
+		t.p.errorf("Remove: table %s already has a condition", t.name)
+		return
+	case s.captured != nil && !s.captured.mirror(s, "Remove", func(o *cdc.Options) { o.Hides = onStoredRow(t.name, row, holds) }):
+		return
+	}
+	s.remove = holds
+	t.p.addStep(t.name, "remove")
+	t.p.describe("  table %s removes rows by a condition", t.name)
+}
+
+// onStoredRow adapts a condition to encoded rows. The table's declaration has already checked that their type is valid.
+func onStoredRow(table string, typ reflect.Type, f func(box any) bool) func(*plan.KeyContext, []byte) (bool, bool, error) {
+	rows, _ := value.AnyRowOf(typ)
 	return func(c *plan.KeyContext, row []byte) (holds, rejected bool, _ error) {
-		v, err := rows.Decode(row)
-		if err != nil {
+		box := reflect.New(typ).Interface()
+		if err := rows.DecodeInto(row, box); err != nil {
 			return false, false, err
 		}
-		if cause := catch(func() { holds = f(v) }); cause != nil {
-			return false, true, custom.Reject(c, plan.Rejected{Step: "capture " + t.name}, cause)
+		if cause := catch(func() { holds = f(box) }); cause != nil {
+			return false, true, custom.Reject(c, plan.Rejected{Step: "capture " + table}, cause)
 		}
 		return holds, false, nil
 	}
@@ -85,16 +87,34 @@ func onStoredRow[K comparable, V any](
 // latestOf declares a table with one row for each key: the result of pick for the key's last value. If pick returns
 // nil, the key is removed.
 func latestOf[K comparable, V, T any](s Stream[T], name string, key func(T) K, pick func(*T) *V, keyName []string) Table[K, V] {
+	picked := latestRow{reflect.TypeFor[V](), func(box, variable any) bool {
+		row := pick(box.(*T))
+		if row != nil {
+			*variable.(*V) = *row
+		}
+		return row != nil
+	}}
+	return Table[K, V]{declareLatest(anyStream{s.flow, s.n}, name, keysOf(&key), probe.Func1(&key), picked, keyName)}
+}
+
+// latestRow describes the rows of a table of latest rows.
+type latestRow struct {
+	typ reflect.Type
+	// pick stores the row of a boxed value in a variable, or returns false if the value removes its key.
+	pick func(box, variable any) bool
+}
+
+func declareLatest(s anyStream, name string, key keyFunction, watched *probe.Function, row latestRow, keyName []string) *tableDef {
 	p := s.p
-	t := Table[K, V]{p: p, name: name}
+	t := &tableDef{p: p, name: name}
 	p.addState(name)
-	p.watchKey(new("latest "+name), probe.Func1(&key))
-	keys, err := value.KeyOf[K](keyName...)
+	p.watchKey(new("latest "+name), watched)
+	keys, err := value.AnyKeyOf(key.typ, keyName...)
 	if err != nil {
 		p.errorf("state %s: key: %w", name, err)
 		return t
 	}
-	rows, err := value.RowOf[V]()
+	rows, err := value.AnyRowOf(row.typ)
 	if err != nil {
 		p.errorf("state %s: value: %w", name, err)
 		return t
@@ -109,20 +129,22 @@ func latestOf[K comparable, V, T any](s Stream[T], name string, key func(T) K, p
 	p.exchanges = append(p.exchanges, x)
 	p.define(s.trail, name, "latest")
 	p.loading.addTable(name, s.sources)
-	p.storesTable(name, reflect.TypeFor[K](), reflect.TypeFor[V](), rows.Columns())
+	p.storesTable(name, key.typ, row.typ, rows.Columns())
 	p.report.dependsOnBatches(&name, keptByArrival)
 	p.describe("  table %s: the latest row by %s", name, columnNames(keys.Columns()))
 	p.orderOf(x).Needs = roworder.KeyOrder
-	attachExchange(s, index, func(b *builder) push[T] {
-		rows := rows.For(t.rows.use())
-		l := &lastRows[K, V, T]{step: "latest " + name, index: index, keys: keys, rows: rows, key: key, pick: pick, careful: b.careful, timed: timedDeltas(x)}
+	s.sendBoxed(index, func(b *builder, variable any) func(*rec) {
+		l := &lastRows{step: "latest " + name, index: index, value: variable, key: key.newWriter(keys, b), pick: row.pick}
+		l.row = reflect.New(row.typ).Interface()
+		l.rows = rows.For(t.rows.use()).Bind(l.row)
+		l.timed = timedDeltas(x)
 		l.slots = map[string]int{}
 		l.stamped = t.rows.stamps != nil
 		if t.rows.history > 0 {
 			l.history = x
 		}
 		l.expires = x.Process() != nil
-		l.remove, _ = t.rows.remove.(func(V) bool)
+		l.remove = t.rows.remove
 		b.begin = append(b.begin, l.begin)
 		b.end = append(b.end, l.end)
 		return l.add
@@ -132,22 +154,22 @@ func latestOf[K comparable, V, T any](s Stream[T], name string, key func(T) K, p
 
 // needsLatest records the error that an operation needs a table of Latest. It does nothing if the table's declaration
 // has failed, because that error is already recorded.
-func (t Table[K, V]) needsLatest(what string) {
+func needsLatest(t *tableDef, what string) {
 	if t.static || t.moving != nil {
 		t.p.errorf("%s: table %s isn't one that Latest keeps", what, t.name)
 	}
 }
 
 // lastRows collects the last row of each key that one task sees in a batch.
-type lastRows[K comparable, V, T any] struct {
-	step    string
-	index   int // of the exchange
-	keys    *value.Codec[K]
-	rows    *value.Row[V]
-	key     func(T) K
-	pick    func(*T) *V
-	remove  func(V) bool // nil for none
-	careful bool
+type lastRows struct {
+	step   string
+	index  int // of the exchange
+	value  any // the variable with the current value
+	key    *keyWriter
+	pick   func(box, variable any) bool // see latestRow
+	row    any                          // the variable with the current row
+	rows   *value.RowVariable
+	remove func(box any) bool // nil for none
 
 	history *plan.Exchange // the table, if it has a history; rows are then sent one by one
 	late    asof.LateVersions
@@ -157,21 +179,21 @@ type lastRows[K comparable, V, T any] struct {
 	origin     stamps.Origin // of the latest value, if stamped is set
 	timestamps []int64       // by slot: the greatest timestamp of the key's records
 
-	timed    bool      // each delta begins with an event time
-	latest   ttl.Times // by slot: the event times, if timed is set
-	slots    map[string]int
-	names    [][]byte // by slot: the encoded key
-	deltas   [][]byte // by slot
-	kbuf, db []byte
-	version  []byte
-	spilled  ttl.SpilledRows
-	account  spill.Account
-	bytes    int // the estimated memory of the keys and rows
+	timed   bool      // each delta begins with an event time
+	latest  ttl.Times // by slot: the event times, if timed is set
+	slots   map[string]int
+	names   [][]byte // by slot: the encoded key
+	deltas  [][]byte // by slot
+	db      []byte
+	version []byte
+	spilled ttl.SpilledRows
+	account spill.Account
+	bytes   int // the estimated memory of the keys and rows
 }
 
 // relieve frees the rows if memory is short. It spills them if the table has a TTL. Otherwise it sends them early,
 // which is safe because the state's merge also keeps the last row of each key.
-func (l *lastRows[K, V, T]) relieve(rc *rec) {
+func (l *lastRows) relieve(rc *rec) {
 	if l.account.Over(l.bytes) {
 		l.flush(rc, l.expires)
 		l.slots = map[string]int{}
@@ -183,7 +205,7 @@ func (l *lastRows[K, V, T]) relieve(rc *rec) {
 	}
 }
 
-func (l *lastRows[K, V, T]) begin(rc *rec) {
+func (l *lastRows) begin(rc *rec) {
 	l.account = rc.tc.Space.Account()
 	l.bytes = 0
 	l.spilled = ttl.SpilledRows{}
@@ -195,7 +217,7 @@ func (l *lastRows[K, V, T]) begin(rc *rec) {
 }
 
 // reportIfLate reports the current value if it is a version behind the table's watermark.
-func (l *lastRows[K, V, T]) reportIfLate(rc *rec) {
+func (l *lastRows) reportIfLate(rc *rec) {
 	mark := rc.tc.Watermark(l.history.OwnState().TimeSources)
 	if !mark.Passed(rc.time) || !rc.canBeLate() {
 		return
@@ -206,27 +228,21 @@ func (l *lastRows[K, V, T]) reportIfLate(rc *rec) {
 	}
 }
 
-func (l *lastRows[K, V, T]) add(rc *rec, v T) {
-	var k K
-	if !l.careful {
-		k = l.key(v)
-	} else if !rc.guard(l.step, func() { k = l.key(v) }) {
+func (l *lastRows) add(rc *rec) {
+	if !l.key.encode(rc, l.step, l.value) {
 		return
 	}
-	var err error
-	if l.kbuf, err = l.keys.Encode(l.kbuf[:0], k); err != nil {
-		rc.bad(l.step, err)
-		return
-	}
-	rc.tc.Keys.Row(l.index, l.kbuf)
+	key := l.key.encoded
+	rc.tc.Keys.Row(l.index, key)
 	l.db = append(l.db[:0], plan.TableRemoves)
-	row, removed := l.pick(&v), false
-	if row != nil && l.remove != nil && !rc.guard(l.step, func() { removed = l.remove(*row) }) {
+	hasRow := l.pick(l.value, l.row)
+	if hasRow && l.remove != nil && !rc.guard(l.step, func() { hasRow = !l.remove(l.row) }) {
 		return
 	}
-	if row != nil && !removed {
+	if hasRow {
+		var err error
 		l.db[0] = plan.TableSets
-		if l.db, err = l.rows.Encode(l.db, *row); err != nil {
+		if l.db, err = l.rows.Append(l.db); err != nil {
 			rc.bad(l.step, err)
 			return
 		}
@@ -238,7 +254,7 @@ func (l *lastRows[K, V, T]) add(rc *rec, v T) {
 		l.reportIfLate(rc)
 		l.version = l.appendHead(l.version[:0], rc.timestamp(), l.db)
 		l.version = append(ttl.AppendTimed(l.version, rc.time), l.db...)
-		if err := l.put(rc, l.kbuf, l.version); err != nil {
+		if err := l.put(rc, key, l.version); err != nil {
 			rc.fail(err)
 		}
 		return
@@ -246,20 +262,20 @@ func (l *lastRows[K, V, T]) add(rc *rec, v T) {
 	mixesPartitions := l.stamped && rc.r == nil
 	if rc.order.sortsFor(l.index) || mixesPartitions {
 		l.version = append(l.version[:0], l.db...) // send overwrites l.db
-		rc.fail(l.send(rc, l.kbuf, rc.time, rc.timestamp(), l.version))
+		rc.fail(l.send(rc, key, rc.time, rc.timestamp(), l.version))
 		return
 	}
-	slot, ok := l.slots[string(l.kbuf)]
+	slot, ok := l.slots[string(key)]
 	if !ok {
 		slot = len(l.names)
-		l.slots[string(l.kbuf)] = slot
+		l.slots[string(key)] = slot
 		if slot < cap(l.names) && slot < cap(l.deltas) { // reuse the buffers of the previous batch
 			l.names, l.deltas = l.names[:slot+1], l.deltas[:slot+1]
 		} else {
 			l.names = append(l.names, nil)
 			l.deltas = append(l.deltas, nil)
 		}
-		l.names[slot] = append(l.names[slot][:0], l.kbuf...)
+		l.names[slot] = append(l.names[slot][:0], key...)
 		l.timestamps = append(l.timestamps, 0)
 	}
 	l.timestamps[slot] = max(l.timestamps[slot], rc.timestamp())
@@ -270,14 +286,14 @@ func (l *lastRows[K, V, T]) add(rc *rec, v T) {
 		l.bytes += max(len(l.db)-cap(l.deltas[slot]), 0)
 	} else {
 		const perKey = 128
-		l.bytes += 2*len(l.kbuf) + len(l.db) + perKey
+		l.bytes += 2*len(key) + len(l.db) + perKey
 	}
 	l.deltas[slot] = append(l.deltas[slot][:0], l.db...)
 	l.relieve(rc)
 }
 
 // flush sends the rows in memory, or spills them.
-func (l *lastRows[K, V, T]) flush(rc *rec, spills bool) {
+func (l *lastRows) flush(rc *rec, spills bool) {
 	l.account.Release()
 	for i, key := range l.names {
 		var at int64
@@ -298,7 +314,7 @@ func (l *lastRows[K, V, T]) flush(rc *rec, spills bool) {
 }
 
 // spill moves a row to disk. Its timestamp is sent at once, because a later row of the key may have an earlier one.
-func (l *lastRows[K, V, T]) spill(rc *rec, key []byte, at, timestamp int64, delta []byte) error {
+func (l *lastRows) spill(rc *rec, key []byte, at, timestamp int64, delta []byte) error {
 	l.spilled.Add(rc.tc.Space, key, at, delta)
 	if !l.stamped {
 		return nil
@@ -307,7 +323,7 @@ func (l *lastRows[K, V, T]) spill(rc *rec, key []byte, at, timestamp int64, delt
 	return l.put(rc, key, l.db)
 }
 
-func (l *lastRows[K, V, T]) send(rc *rec, key []byte, at, timestamp int64, delta []byte) error {
+func (l *lastRows) send(rc *rec, key []byte, at, timestamp int64, delta []byte) error {
 	if !l.stamped && !l.timed {
 		return l.put(rc, key, delta)
 	}
@@ -320,7 +336,7 @@ func (l *lastRows[K, V, T]) send(rc *rec, key []byte, at, timestamp int64, delta
 }
 
 // appendHead appends the stamp for a delta of plan.Table, if the table has stamps.
-func (l *lastRows[K, V, T]) appendHead(dst []byte, timestamp int64, delta []byte) []byte {
+func (l *lastRows) appendHead(dst []byte, timestamp int64, delta []byte) []byte {
 	if !l.stamped {
 		return dst
 	}
@@ -328,7 +344,7 @@ func (l *lastRows[K, V, T]) appendHead(dst []byte, timestamp int64, delta []byte
 }
 
 // put adds a complete delta to the table's first exchange.
-func (l *lastRows[K, V, T]) put(rc *rec, key, delta []byte) error {
+func (l *lastRows) put(rc *rec, key, delta []byte) error {
 	first := l.index
 	if l.stamped {
 		first--
@@ -339,7 +355,7 @@ func (l *lastRows[K, V, T]) put(rc *rec, key, delta []byte) error {
 	return nil
 }
 
-func (l *lastRows[K, V, T]) end(rc *rec) {
+func (l *lastRows) end(rc *rec) {
 	l.flush(rc, !l.spilled.Empty())
 	if l.spilled.Empty() {
 		return

@@ -78,7 +78,7 @@ func Over[R any, K comparable, T any](
 	})
 	*o.p.orderOf(o.e) = roworder.Step{Needs: roworder.KeyOrder, Emits: roworder.Framed}
 	origins := overOrigins{step: o.p.orderOf(o.e), hasPairs: o.p.carriesPairs(g.s.trail)}
-	key := keyEncoder(g.codec, g.keyOf)
+	key := keyEncoder(g.codec, keyOf(g))
 	o.e.KeyColumns = g.codec.Columns()
 	sendChanges(Inserts(onTime(g.s, o)), o, key, func(rc *rec, dst []byte, v T) ([]byte, error) {
 		dst = origins.appendTo(dst, rc)
@@ -87,7 +87,7 @@ func Over[R any, K comparable, T any](
 
 	out := outputOf[Framed[T, R]](o)
 	out.timed = true
-	stageOf(o.e, out, func(t *operatorTask[Framed[T, R]], key, b []byte) error {
+	stageOf(o.e, out, func(t *operatorTask, key, b []byte) error {
 		f, err := over.ReadFramed(b)
 		if err != nil {
 			return err
@@ -99,7 +99,7 @@ func Over[R any, K comparable, T any](
 		}
 		t.buf = origins.appendOrderKey(t.buf[:0], &t.rc, key, at.Nanos(), f.Origin)
 		t.rc.order.inherited = t.buf
-		t.send(r, at.Nanos(), false)
+		emitTimed(&t.rowsTask, r, at.Nanos(), false)
 		t.rc.order.inherited = nil
 		return nil
 	})
@@ -110,7 +110,7 @@ func Over[R any, K comparable, T any](
 func onTime[T any](s Stream[T], o *operator) Stream[T] {
 	out := derive[T](s)
 	attach(s, func(b *builder) push[T] {
-		next := out.n.build(b)
+		next := consumersOf(out, b)
 		var mark plan.Watermark
 		b.begin = append(b.begin, func(rc *rec) { mark = rc.tc.Watermark(o.e.OwnState().TimeSources) })
 		return func(rc *rec, v T) {
@@ -166,7 +166,7 @@ func OverRows[R any, K comparable, T any](
 	})
 
 	out, from := outputOf[identified[Framed[T, R]]](o), newProducer(o.e, o.index, slices.Concat(key, rows))
-	readableStageOf(o, out, func(t *operatorTask[identified[Framed[T, R]]], key, b []byte) error {
+	readableStageOf(o, out, func(t *operatorTask, key, b []byte) error {
 		f, err := over.ReadFramed(b)
 		if err != nil {
 			return err
@@ -182,7 +182,7 @@ func OverRows[R any, K comparable, T any](
 		}
 		r, err := w.decode(&f, len(order.types))
 		if err == nil {
-			t.emit(identified[Framed[T, R]]{id, r})
+			emitUntimed(&t.rowsTask, identified[Framed[T, R]]{id, r})
 		}
 		return err
 	})

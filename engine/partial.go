@@ -24,26 +24,27 @@ func PartitionAggregate[R, T any](s Stream[T], a agg.Aggregation[T]) Stream[R] {
 		s.p.errorf("PartitionAggregate: %w", err)
 		return out
 	}
-	written := cellWriters(cellTypes(a))
+	boxed := boxAggregation(a)
+	written := cellWriters(cellTypes(boxed))
 	if _, err := decoderOf[R](a.Columns(), written); err != nil {
 		s.p.errorf("PartitionAggregate: %w", err)
 		return out
 	}
-	s.p.noteCells(out.n.step, cellTypes(a))
-	attach(s, func(b *builder) push[T] {
+	s.p.noteCells(out.n.step, cellTypes(boxed))
+	anyStream{s.flow, s.n}.attachBoxed(func(b *builder) push[any] {
 		step := out.n.step
-		next := out.n.build(b)
+		next := consumersOf(out, b)
 		dec, err := decoderOf[R](a.Columns(), written)
 		if err != nil {
 			panic(err) // the same call succeeded above
 		}
-		table, live := a.NewTable(), false
+		table, live := boxed.newTable(), false
 		locator := newLocator(step, a, false)
 		total := newCustomTotal(customOf(step, a))
 		var delta, cells []byte
 		b.begin = append(b.begin, func(*rec) {
-			table.Reset()
-			table.New()
+			table.cells.Reset()
+			table.cells.New()
 			locator.reset()
 			live = false
 		})
@@ -51,7 +52,7 @@ func PartitionAggregate[R, T any](s Stream[T], a agg.Aggregation[T]) Stream[R] {
 			if !live {
 				return
 			}
-			delta = locator.appendDelta(rc, delta[:0], table, 0, nil)
+			delta = locator.appendDelta(rc, delta[:0], table.cells, 0, nil)
 			var r R
 			var err error
 			if total == nil {
@@ -76,14 +77,14 @@ func PartitionAggregate[R, T any](s Stream[T], a agg.Aggregation[T]) Stream[R] {
 			rc.time, rc.mayBeLate = txstate.NoTime, false
 			next(rc, r)
 		})
-		return func(rc *rec, v T) {
+		return func(rc *rec, box any) {
 			var err error
 			if b.careful {
 				var ok bool
-				if ok, err = addCarefully(rc, table, locator, 0, step, v); !ok && err == nil {
+				if ok, err = addCarefully(rc, table, locator, 0, step, box); !ok && err == nil {
 					return
 				}
-			} else if err = table.Add(0, v); isBadRecord(err) {
+			} else if err = table.add(0, box); isBadRecord(err) {
 				if rc.tc.Policy(plan.RejectBad, step) != plan.Stop {
 					panic(err) // reruns the task in careful mode, which can undo a partial Add
 				}
@@ -135,7 +136,7 @@ func BatchAggregateAll[R, T any](s Stream[T], name string, a agg.Aggregation[T])
 	out := derive[R](totals)
 	out.n.step = name
 	attach(totals, func(b *builder) push[Total[bool, R]] {
-		next := out.n.build(b)
+		next := consumersOf(out, b)
 		return func(rc *rec, v Total[bool, R]) { next(rc, v.Value) }
 	})
 	if s.p.outer != nil {

@@ -85,7 +85,7 @@ func PartitionPersist[K comparable, V, T any](s Stream[T], name string, update f
 func PartitionPersistEmit[U any, K comparable, V, T any](s Stream[T], name string, update func(b *Batch, values []T, st *KV[K, V], emit func(U)) error, keyName ...string) Stream[U] {
 	p := s.p
 	step := "persist " + name
-	out := Stream[U]{n: &node[U]{}, flow: &flow{p: p, sources: s.sources, trail: s.trail.downstream(&step)}}
+	out := Stream[U]{n: newNode[U](""), flow: &flow{p: p, sources: s.sources, trail: s.trail.downstream(&step)}}
 	out.at = p.inflows.order.addPersistResults()
 	out.trail.state = name
 	out.trail.id = stepID{plan.VersionOfState, name}
@@ -97,7 +97,7 @@ func PartitionPersistEmit[U any, K comparable, V, T any](s Stream[T], name strin
 		return update(b, values, st, func(v U) { rw.Emit(v) })
 	}, keyName)
 	if def != nil {
-		def.Next = func() plan.RowTask { return &persistTask[U]{chains: chains[U]{n: out.n}, name: name} }
+		def.Next = func() plan.RowTask { return &persistTask[U]{chains: chains{n: out.n}, name: name} }
 		p.placed[def] = len(p.exchanges)
 	}
 	return out
@@ -105,7 +105,7 @@ func PartitionPersistEmit[U any, K comparable, V, T any](s Stream[T], name strin
 
 // persistTask forwards what a persist emitted for one task.
 type persistTask[U any] struct {
-	chains[U]
+	chains
 	name string
 	row  int64
 }
@@ -121,7 +121,7 @@ func (t *persistTask[U]) Row(row any) error {
 	v, _ := row.(U) // the assertion fails for a nil interface value, which correctly leaves v nil
 	t.rc.offset, t.rc.time = t.row, txstate.NoTime
 	t.row++
-	t.forward(v)
+	forward(&t.chains, v)
 	return t.rc.err
 }
 

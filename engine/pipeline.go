@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/base/probe"
 	"github.com/tridentd/tridentd/internal/change/plantext"
@@ -110,15 +111,16 @@ type sourceDef struct {
 	format plantext.Traits // of the decoder, even if the user has wrapped it
 	inputs []string        // the individual inputs that desc lists
 
+	timeSteps   string // describes the steps before its event time; empty if there are none
 	timeVersion string // ends the description of its event time; empty if that has no version
 
 	loadsIfLookedUp bool // see LoadFirst
 
 	skipTombstones bool
-	agesRows       bool                   // an operator compares its watermark with the times of stored rows
-	changeOp       any                    // if it feeds Capture, the func(codec.ChangeEvent[V]) codec.ChangeOp of its events
-	transactions   *debezium.Transactions // nil unless its batches end at a database's commits
-	changes        *debezium.Decoder      // one of its decoders; nil unless its format is a debezium.Format
+	agesRows       bool                         // an operator compares its watermark with the times of stored rows
+	changeOp       func(box any) codec.ChangeOp // if it feeds Capture; it returns 0 for a value of another type
+	transactions   *debezium.Transactions       // nil unless its batches end at a database's commits
+	changes        *debezium.Decoder            // one of its decoders; nil unless its format is a debezium.Format
 
 	// standsFor is set in the sources of a stream that has only looked that source up: see lookedUp. Of the other
 	// fields, such a stand-in has only plan.

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"reflect"
 	"time"
 
 	"github.com/tridentd/tridentd/agg"
@@ -77,30 +78,25 @@ func encoderOf[T, V any](f func(T) V, encode func(dst []byte, v V) ([]byte, erro
 	}
 }
 
-// observable returns a replacement for plain, which passes a value to each of the consumers. It reports the value and
-// its branches to the observer, while there is one.
-func observable[T any](functions *probe.Set, plain push[T], consumers []push[T]) push[T] {
-	return func(rc *rec, v T) {
-		o := functions.Observer()
-		if o == nil {
-			plain(rc, v)
-			return
-		}
+// pushObserved passes a boxed value to each of the consumers, which are pushes of its type. It reports the value and its
+// branches to the observer.
+func (t *valueType) pushObserved(functions *probe.Set, rc *rec, box any, consumers []any) {
+	variables := make([]any, len(consumers))
+	for i := range variables {
+		variable := reflect.New(t.Type)
+		variable.Elem().Set(reflect.ValueOf(box).Elem())
+		variables[i] = variable.Interface()
+	}
+	if o := functions.Observer(); o != nil {
 		if from := rc.record(); from != nil {
-			o.Emitted(new(v), *from)
+			o.Emitted(box, *from)
 		}
-		if len(consumers) < 2 {
-			plain(rc, v)
-			return
+		if len(consumers) > 1 {
+			o.Branch(variables)
 		}
-		variables := make([]any, len(consumers))
-		for i := range variables {
-			variables[i] = new(v)
-		}
-		o.Branch(variables)
-		for i, consume := range consumers {
-			consume(rc, *variables[i].(*T))
-		}
+	}
+	for i, consumer := range consumers {
+		t.unbox(consumer)(rc, variables[i])
 	}
 }
 

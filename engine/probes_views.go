@@ -2,11 +2,13 @@ package engine
 
 import (
 	"bytes"
+	"reflect"
 	"strings"
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/probe"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // This file describes the arguments through which a user's function reads and writes the engine's memory, so that a
@@ -14,6 +16,9 @@ import (
 
 // viewerOf implements probe.Function.Viewer.
 func viewerOf(argument any) func() probe.View {
+	if k, ok := argument.(anyKeyed); ok {
+		return k.untyped().view
+	}
 	if a, ok := argument.(interface{ view() probe.View }); ok {
 		return a.view
 	}
@@ -52,10 +57,19 @@ func (s *KV[K, V]) view() probe.View {
 
 func (s *KV[K, V]) decode(row []byte) (any, error) { return s.row.Decode(row) }
 
-func (e *MapEntries[K, V]) decode(row []byte) (any, error) {
-	var v V
-	err := e.of.decodeValue(row, &v)
-	return v, err
+// decodeAny returns the value of a stored entry.
+func (m *mapDef) decodeAny(row []byte) (any, error) {
+	if m.values == nil {
+		return struct{}{}, nil
+	}
+	return decodeNew(m.typeOf("Value"), func(box any) error { return m.values.DecodeInto(row, box) })
+}
+
+// decodeNew returns the value that decode stores in a new variable.
+func decodeNew(t reflect.Type, decode func(box any) error) (any, error) {
+	variable := reflect.New(t)
+	err := decode(variable.Interface())
+	return variable.Elem().Interface(), err
 }
 
 // writtenRows has the rows that an observed call has set or deleted, by their keys as text. It is nil in other calls.
@@ -86,32 +100,42 @@ type keyedEffects struct {
 	Failure error
 }
 
-func (k *Keyed[K, V, R]) view() probe.View {
-	k.maps.written = writtenRows{}
+func (k *keyedCall) view() probe.View {
+	k.written = writtenRows{}
+	keys := k.def.group.codec
+	key := decodedOrError(decodeNew(keys.Type(), func(box any) error { return keys.Bind(box).Decode(k.Key()) }))
 	return probe.View{
-		Input:      struct{ Key, Value any }{k.Key(), k.storedValue()},
-		Hidden:     []any{k.call.Context.Batch.Txid, k.Time(), k.Watermark()},
-		ReadsState: len(k.maps.declared) > 0,
+		Input:      struct{ Key, Value any }{key, k.storedValue()},
+		Hidden:     []any{k.Context.Batch.Txid, timeOrZero(k.Time), k.watermark(), k.span()},
+		ReadsState: len(k.def.maps) > 0,
 		Output:     k.effects,
 	}
 }
 
-func (k *Keyed[K, V, R]) storedValue() any {
-	if row := k.call.Value(); len(row) > 0 {
-		return decodedOrError(k.values.Decode(row))
+func (k *keyedCall) storedValue() any {
+	if row := k.Value(); len(row) > 0 {
+		return decodedOrError(decodeNew(k.def.valueType, func(box any) error { return k.def.values.DecodeInto(row, box) }))
 	}
 	return nil
 }
 
-func (k *Keyed[K, V, R]) effects() any {
-	results, timers, failure := k.call.Effects()
-	e := keyedEffects{Value: k.storedValue(), Entries: k.maps.written, Timers: map[string]bool{}, Failure: failure}
-	k.maps.written = nil
+func (k *keyedCall) effects() any {
+	results, timers, failure := k.Effects()
+	e := keyedEffects{Value: k.storedValue(), Entries: k.written, Timers: map[string]bool{}, Failure: failure}
+	k.written = nil
 	for _, encoded := range results {
-		e.Emitted = append(e.Emitted, decodedOrError(decodeWire(k.results, encoded)))
+		decode := func(box any) error {
+			_, err := k.def.resultWire.DecodeInto(encoded, box)
+			return err
+		}
+		e.Emitted = append(e.Emitted, decodedOrError(decodeNew(k.def.results.of.Type, decode)))
 	}
-	for at, isSet := range timers { // order: the result is a map
-		e.Timers[timeOrZero(at).Format(time.RFC3339Nano)] = isSet
+	for t, isSet := range timers { // order: the result is a map
+		text := timeOrZero(t.At).Format(time.RFC3339Nano)
+		if t.Clock == plan.ClockBatch && k.def.handles(plan.ClockEvent) {
+			text += " in batch time"
+		}
+		e.Timers[text] = isSet
 	}
 	return e
 }

@@ -14,16 +14,17 @@ func emitEmptyTotal[R, T any](out Stream[R], a agg.Aggregation[T]) {
 	if len(p.errs) > 0 {
 		return
 	}
-	decode, err := decoderOf[R](a.Columns(), cellWriters(cellTypes(a)))
+	boxed := boxAggregation(a)
+	decode, err := decoderOf[R](a.Columns(), cellWriters(cellTypes(boxed)))
 	if err != nil {
 		panic(err) // the same call succeeded in BatchAggregate
 	}
 	p.exchanges[len(p.exchanges)-1].WithoutRows = func() (plan.Task, error) {
-		cells, err := emptyCells(a)
+		cells, err := emptyCells(boxed)
 		if cells == nil || err != nil {
 			return nil, err
 		}
-		task := &argumentsTask[R]{chains: chains[R]{n: out.n}}
+		task := &argumentsTask[R]{chains: chains{n: out.n}}
 		if canHold := decode(cells, &task.args) == nil; !canHold { // a result is null, as the minimum of nothing is
 			return nil, nil
 		}
@@ -32,12 +33,12 @@ func emitEmptyTotal[R, T any](out Stream[R], a agg.Aggregation[T]) {
 }
 
 // emptyCells returns the cells of the aggregate of no values, or nil if there is none.
-func emptyCells[T any](a agg.Aggregation[T]) ([]byte, error) {
-	if own, ok := a.(aggport.Initial); ok {
+func emptyCells(a boxedAggregation) ([]byte, error) {
+	if own, ok := a.of.(aggport.Initial); ok {
 		return own.InitialCells()
 	}
-	if aggcell.HasCombine(a.Columns()) {
+	if aggcell.HasCombine(a.of.Columns()) {
 		return nil, nil
 	}
-	return aggcell.ZeroSums(zero(a))
+	return aggcell.ZeroSums(a.zero())
 }

@@ -63,7 +63,7 @@ func Query[A, R any](p *Pipeline, name string, f func(args Stream[A]) Stream[R])
 	rows = rows.For(value.Foreign)
 	inner := New(p.name)
 	inner.outer = p
-	n := &node[A]{stepName: stepName{step: "arguments"}}
+	n := newNode[A]("arguments")
 	answers := f(Stream[A]{n: n, flow: &flow{p: inner, trail: &trail{}}})
 	if answers.flow == nil || answers.p != inner {
 		p.errorf("query %s: the returned stream is not derived from the arguments", name)
@@ -94,7 +94,7 @@ func Query[A, R any](p *Pipeline, name string, f func(args Stream[A]) Stream[R])
 		},
 		NewTask: func(args any) plan.Task {
 			v, _ := args.(A)
-			return &argumentsTask[A]{chains: chains[A]{n: n}, args: v}
+			return &argumentsTask[A]{chains: chains{n: n}, args: v}
 		},
 		Rows: func(left any, emit func([]value.Value) error) error {
 			var buf []byte
@@ -163,7 +163,7 @@ func distinctSorted(names []string) []string {
 
 // argumentsTask sends one value, such as the arguments of a call, through a chain of a query.
 type argumentsTask[A any] struct {
-	chains[A]
+	chains
 	args A
 }
 
@@ -172,7 +172,7 @@ func (t *argumentsTask[A]) Process(*batch.Chunk) error       { panic("engine: a 
 
 func (t *argumentsTask[A]) End() error {
 	t.rc.time = txstate.NoTime
-	t.cur.push(&t.rc, t.args)
+	t.cur.push.(push[A])(&t.rc, t.args)
 	return t.finish()
 }
 

@@ -209,7 +209,7 @@ func TestQueryErrors(t *testing.T) {
 			engine.Query(p, "q", func(q engine.Stream[args]) engine.Stream[args] {
 				return q.EventTime(func(args) time.Time { return time.Time{} }, 0)
 			})
-		}, "query q: EventTime: it must directly follow From"},
+		}, "query q: EventTime: only steps that map or filter can be between From and it"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			p := engine.New("test")

@@ -100,7 +100,7 @@ func eachResult[T any](ctx context.Context, t *query.Table, key []any, take func
 
 // readableStageOf is stageOf for an operator whose results are updating. It also lets readers query the results by the
 // operator's name. If o.obstacle is set, they get an error with that reason instead.
-func readableStageOf[R any](o *operator, out Stream[identified[R]], row func(t *operatorTask[identified[R]], key, b []byte) error) {
+func readableStageOf[R any](o *operator, out Stream[identified[R]], row func(t *operatorTask, key, b []byte) error) {
 	stageOf(o.e, out, row)
 	if o.obstacle == "" {
 		o.p.storesResults(o.e, plan.AllResults, o.e.Next)
@@ -112,26 +112,42 @@ func readableStageOf[R any](o *operator, out Stream[identified[R]], row func(t *
 				fmt.Errorf("the rows of %s cannot be computed from stored state, because %s", o.name, o.obstacle),
 				"keep them with engine.AggregateRows or engine.TopN, and query that")}
 		}
-		return readableStream(o.name, o.e, flatOf[R]("value"), row)
+		typ := reflect.TypeFor[R]()
+		collect := func(add func(box any)) any {
+			return push[identified[R]](func(_ *rec, r identified[R]) { add(&r.Row) })
+		}
+		return readableStream(o.name, o.e, rowCollector{typ, collect}, flatOf(typ, "value"), row)
+	})
+}
+
+// rowCollector starts a chain that leaves its rows in TaskContext.Persist, as a slice.
+type rowCollector struct {
+	typ reflect.Type // of the rows
+	// push returns the push of the chain, which passes each boxed row to add.
+	push func(add func(box any)) any
+}
+
+func (c rowCollector) build(b *builder) any {
+	rows := reflect.New(reflect.SliceOf(c.typ)).Elem()
+	b.begin = append(b.begin, func(*rec) { rows.SetZero() })
+	b.end = append(b.end, func(rc *rec) { rc.tc.Persist[0] = rows.Interface() })
+	return c.push(func(box any) {
+		last := rows.Len()
+		rows.Grow(1)
+		rows.SetLen(last + 1)
+		rows.Index(last).Set(reflect.ValueOf(box).Elem())
 	})
 }
 
 // readableStream returns the stream of an exchange's current results, which row decodes.
-func readableStream[R any](
-	name string, e *plan.Exchange, flat flat[R], row func(t *operatorTask[identified[R]], key, b []byte) error,
+func readableStream(
+	name string, e *plan.Exchange, collected rowCollector, flat flat, row func(t *operatorTask, key, b []byte) error,
 ) *plan.Stream {
-	collected := new(node[identified[R]])
-	collected.outs = append(collected.outs, func(b *builder) push[identified[R]] {
-		var rows []R
-		b.begin = append(b.begin, func(*rec) { rows = nil })
-		b.end = append(b.end, func(rc *rec) { rc.tc.Persist[0] = rows })
-		return func(_ *rec, r identified[R]) { rows = append(rows, r.Row) }
-	})
 	return &plan.Stream{
-		Schema: streamSchema(e.OwnState().Schema, flat.columns), GoType: reflect.TypeFor[R](), Unreadable: withoutColumns(name, flat.err),
+		Schema: streamSchema(e.OwnState().Schema, flat.columns), GoType: collected.typ, Unreadable: withoutColumns(name, flat.err),
 		Parts: []plan.StreamPart{{Exchange: e, NewTask: func() plan.StageTask { return newOperatorTask(e, collected, row) }}},
 		Rows: func(left any, emit func([]byte) error) error {
-			for _, r := range left.([]R) {
+			for _, r := range reflect.ValueOf(left).Seq2() {
 				values, err := flat.encode(nil, r)
 				if err != nil {
 					return readError(name, err)
@@ -185,57 +201,80 @@ func streamSchema(own state.Schema, values []state.Column) state.Schema {
 }
 
 // flat converts the values of a Go type to columns.
-type flat[T any] struct {
+type flat struct {
 	columns []state.Column
 	err     error // set if the type cannot be converted
-	encode  func(dst []byte, v T) ([]byte, error)
+	// encode takes an addressable value.
+	encode func(dst []byte, v reflect.Value) ([]byte, error)
 }
 
-// flatOf returns the conversion of T. A struct gets one column for each field, as in a table. Any other type gets a
+// flattened is a generic struct of this package whose fields do not each become one column.
+type flattened interface {
+	// flatten returns the function that makes the conversion of such a type.
+	flatten() func(reflect.Type) flat
+}
+
+func (*Ranked[T]) flatten() func(reflect.Type) flat    { return flatRanked }
+func (*Framed[T, R]) flatten() func(reflect.Type) flat { return flatFramed }
+func (*Result[K, R]) flatten() func(reflect.Type) flat { return flatResult }
+
+// flatOf returns the conversion of a type. A struct gets one column for each field, as in a table. Any other type gets a
 // single column, whose name is scalar.
-func flatOf[T any](scalar string) flat[T] {
-	if own, ok := any(new(T)).(interface{ flat() flat[T] }); ok {
-		return own.flat()
+func flatOf(t reflect.Type, scalar string) flat {
+	isOwn := t.PkgPath() == reflect.TypeFor[flat]().PkgPath() // a user's struct can have the method by embedding
+	if own, ok := reflect.TypeAssert[flattened](reflect.New(t)); ok && isOwn {
+		return own.flatten()(t)
 	}
-	row, err := value.RowOf[T]()
+	row, err := value.AnyRowOf(t)
 	if err != nil { // the result of a join may have any type
-		return flat[T]{err: err}
+		return flat{err: err}
 	}
 	columns := row.Columns()
 	if len(columns) == 1 && columns[0].Name == "value" {
 		columns[0].Name = scalar
 	}
-	return flat[T]{columns, nil, row.For(value.Foreign).Encode}
+	row = row.For(value.Foreign)
+	return flat{columns, nil, func(dst []byte, v reflect.Value) ([]byte, error) { return row.Append(dst, v.Addr().Interface()) }}
 }
 
-func (*Ranked[T]) flat() flat[Ranked[T]] {
-	row := flatOf[T]("value")
-	columns := append([]state.Column{{Name: "rank", Type: "int"}}, row.columns...)
-	return flat[Ranked[T]]{columns, row.err, func(dst []byte, r Ranked[T]) ([]byte, error) {
-		return row.encode(value.AppendBinary(dst, value.IntOf(int64(r.Rank))), r.Row)
-	}}
+// flatField returns the conversion of a struct that has only the columns of one field.
+func flatField(t reflect.Type, name, scalar string) flat {
+	field, _ := t.FieldByName(name)
+	inner := flatOf(field.Type, scalar)
+	encode := func(dst []byte, v reflect.Value) ([]byte, error) {
+		return inner.encode(dst, v.FieldByIndex(field.Index))
+	}
+	return flat{inner.columns, inner.err, encode}
 }
 
-func (*Framed[T, R]) flat() flat[Framed[T, R]] {
-	row, measures := flatOf[T]("row"), flatOf[R]("value")
-	return flat[Framed[T, R]]{slices.Concat(row.columns, measures.columns), cmp.Or(row.err, measures.err), func(dst []byte, f Framed[T, R]) (_ []byte, err error) {
-		if dst, err = row.encode(dst, f.Row); err != nil {
+// then returns the conversion with the columns of f, followed by those of next.
+func (f flat) then(next flat) flat {
+	encode := func(dst []byte, v reflect.Value) ([]byte, error) {
+		dst, err := f.encode(dst, v)
+		if err != nil {
 			return dst, err
 		}
-		return measures.encode(dst, f.Value)
-	}}
+		return next.encode(dst, v)
+	}
+	return flat{slices.Concat(f.columns, next.columns), cmp.Or(f.err, next.err), encode}
 }
 
-func (*Result[K, R]) flat() flat[Result[K, R]] {
-	key, values := flatOf[K]("key"), flatOf[R]("value")
-	window := []state.Column{{Name: "window_start", Type: "any"}, {Name: "window_end", Type: "any"}}
-	columns := slices.Concat(key.columns, values.columns, window)
-	return flat[Result[K, R]]{columns, cmp.Or(key.err, values.err), func(dst []byte, r Result[K, R]) (_ []byte, err error) {
-		if dst, err = key.encode(dst, r.Key); err == nil {
-			dst, err = values.encode(dst, r.Value)
-		}
-		return r.Window.appendBounds(dst), err
-	}}
+func flatRanked(t reflect.Type) flat {
+	return flatField(t, "Rank", "rank").then(flatField(t, "Row", "value"))
+}
+
+func flatFramed(t reflect.Type) flat {
+	return flatField(t, "Row", "row").then(flatField(t, "Value", "value"))
+}
+
+func flatResult(t reflect.Type) flat {
+	window := flat{
+		columns: []state.Column{{Name: "window_start", Type: "any"}, {Name: "window_end", Type: "any"}},
+		encode: func(dst []byte, v reflect.Value) ([]byte, error) {
+			return v.FieldByName("Window").Interface().(Span).appendBounds(dst), nil
+		},
+	}
+	return flatField(t, "Key", "key").then(flatField(t, "Value", "value")).then(window)
 }
 
 // appendBounds appends the two bounds of a window in the row encoding. They are null if there is no window.

@@ -103,15 +103,16 @@ func (s *Side[K, T]) attach(r *reduction, index int) {
 	}
 	r.newSides = append(r.newSides, func() side { return &sideOf[T]{wire: wire} })
 	r.e.KeyColumns = s.g.codec.Columns()
-	sendRows(s.g.s, r.e, r.index, index, 0, wire.Append, byKey(s.g))
+	keys := groupOf(s.g)
+	keys.in.sendRows(r.e, r.index, index, 0, wire.Any(), keys.byKey)
 }
 
 // taker applies an operator to one group. matchless says that the key of a join has a null, and matches nothing.
-type taker[K comparable, R any] func(t *rowsTask[R], key K, rows []row, matchless bool)
+type taker[K comparable] func(t *rowsTask, key K, rows []row, matchless bool)
 
 // reduce declares an operator that brings the values of several sides together by key. Each task calls begin to get the
 // function that processes its groups. A group that lacks a required side is skipped.
-func reduce[K comparable, R any](kind string, sides []AnySide[K], begin func(r *reduction, step string) taker[K, R]) Stream[R] {
+func reduce[R any, K comparable](kind string, sides []AnySide[K], begin func(r *reduction, step string) taker[K]) Stream[R] {
 	p := sides[0].pipeline()
 	suffix := ""
 	if len(sides) > 2 {
@@ -132,11 +133,11 @@ func reduce[K comparable, R any](kind string, sides []AnySide[K], begin func(r *
 	}
 	e.Next = func() plan.StageTask {
 		take := begin(r, e.Name)
-		t := &rowsTask[R]{chains: chains[R]{n: out.n}, stage: e}
+		t := &rowsTask{chains: chains{n: out.n}, stage: e}
 		for _, f := range r.newSides {
 			t.sides = append(t.sides, f())
 		}
-		t.take = func(t *rowsTask[R], k []byte, rows []row) error {
+		t.take = func(t *rowsTask, k []byte, rows []row) error {
 			for i, s := range sides {
 				if s.required() && t.sides[i].size() == 0 {
 					return nil
@@ -160,11 +161,11 @@ func reduce[K comparable, R any](kind string, sides []AnySide[K], begin func(r *
 // If all streams have event times, a result has the latest event time of its key's values. All fields of the value
 // types must be exported.
 func MultiReduce[K comparable, R any](f func(b *Batch, g *Group[K], emit func(R)) error, first AnySide[K], others ...AnySide[K]) Stream[R] {
-	out := reduce("multi_reduce", append([]AnySide[K]{first}, others...), func(r *reduction, step string) taker[K, R] {
+	out := reduce[R]("multi_reduce", append([]AnySide[K]{first}, others...), func(r *reduction, step string) taker[K] {
 		view := &Batch{step: step}
 		var held []R
 		emit := func(v R) { held = append(held, v) }
-		return func(t *rowsTask[R], key K, rows []row, _ bool) {
+		return func(t *rowsTask, key K, rows []row, _ bool) {
 			rc := &t.rc
 			view.rc = rc
 			clear(held)
@@ -180,7 +181,7 @@ func MultiReduce[K comparable, R any](f func(b *Batch, g *Group[K], emit func(R)
 			}
 			time, mayBeLate := latest(rows)
 			for _, v := range held {
-				t.send(v, time, mayBeLate)
+				emitTimed(t, v, time, mayBeLate)
 			}
 		}
 	})

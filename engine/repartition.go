@@ -3,7 +3,6 @@ package engine
 import (
 	"encoding/binary"
 	"fmt"
-	"reflect"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -20,10 +19,11 @@ const maxPartitions = plan.DefaultShards
 // Shuffle spreads the values over n partitions by a hash of their record's location, so the result does not depend on
 // batch boundaries. See [PartitionBy] for the rules of repartitioning.
 func (s Stream[T]) Shuffle(n int) Stream[T] {
-	return move(s, repartition{"shuffle", n, shuffle})
+	s.flow, s.n = move(s.flow, s.n, repartition{"shuffle", n, shuffle})
+	return s
 }
 
-func shuffle(b *builder, _ *stepName, keys [][]byte) placer[any] {
+func shuffle(b *builder, _ *stepName, keys [][]byte) placer {
 	var of, text []byte // the encoded current partition, and the input of the hash
 	var at, nth int64   // the current record's offset, and the number of values that it has produced so far
 	b.begin = append(b.begin, func(rc *rec) {
@@ -48,29 +48,25 @@ func shuffle(b *builder, _ *stepName, keys [][]byte) placer[any] {
 // pipeline's definition because results can depend on it. Within a partition, values are ordered by their original
 // source id, topic, partition and offset. They keep their event times. All fields of T must be exported.
 func PartitionBy[K comparable, T any](s Stream[T], key func(T) K, n int) Stream[T] {
-	s.p.sends(reflect.TypeFor[K]())
-	codec, err := value.KeyOf[K]()
+	s.flow, s.n = partitionBy(anyStream{s.flow, s.n}, keysOf(&key), probe.Func1(&key), n)
+	return s
+}
+
+func partitionBy(s anyStream, keys keyFunction, watched *probe.Function, n int) (*flow, *node) {
+	s.p.sends(keys.typ)
+	codec, err := value.AnyKeyOf(keys.typ)
 	if err != nil {
 		s.p.errorf("PartitionBy: %w", err)
-		return derive[T](s)
+		out := s.derive()
+		return out.flow, out.n
 	}
-	s.p.watchKey(new("partition_by"), probe.Func1(&key))
-	return move(s, repartition{"partition_by", n, func(b *builder, at *stepName, keys [][]byte) placer[any] {
-		var buf []byte
+	s.p.watchKey(new("partition_by"), watched)
+	return move(s.flow, s.n, repartition{"partition_by", n, func(b *builder, at *stepName, parts [][]byte) placer {
+		key := keys.newWriter(codec, b)
 		return func(rc *rec, box any, put func([]byte) bool) {
-			v := *box.(*T)
-			var k K
-			if !b.careful {
-				k = key(v)
-			} else if !rc.guard(at.step, func() { k = key(v) }) {
-				return
+			if key.encode(rc, at.step, box) {
+				put(parts[xxhash.Sum64(key.encoded)%uint64(n)])
 			}
-			var err error
-			if buf, err = codec.Encode(buf[:0], k); err != nil {
-				rc.bad(at.step, err)
-				return
-			}
-			put(keys[xxhash.Sum64(buf)%uint64(n)])
 		}
 	}})
 }
@@ -78,15 +74,20 @@ func PartitionBy[K comparable, T any](s Stream[T], key func(T) K, n int) Stream[
 // Partition sends each value to the partition that f returns. A result outside 0 to n-1 is a bad record. It is
 // Trident's partition with a custom grouping. See [PartitionBy] for the rules of repartitioning.
 func (s Stream[T]) Partition(n int, f func(T) int) Stream[T] {
-	s.p.watch(new("partition"), probe.Func1(&f))
-	choose := partitionFunc(func(box any) int { return f(*box.(*T)) })
-	return move(s, repartition{"partition", n, choose.place})
+	s.flow, s.n = partition(s.flow, s.n, n, probe.Func1(&f), func(box any) int { return f(*box.(*T)) })
+	return s
+}
+
+//go:noinline
+func partition(in *flow, at *node, n int, watched *probe.Function, choose partitionFunc) (*flow, *node) {
+	in.p.watch(new("partition"), watched)
+	return move(in, at, repartition{"partition", n, choose.place})
 }
 
 // partitionFunc returns the partition of a boxed value.
 type partitionFunc func(box any) int
 
-func (f partitionFunc) place(b *builder, at *stepName, keys [][]byte) placer[any] {
+func (f partitionFunc) place(b *builder, at *stepName, keys [][]byte) placer {
 	return func(rc *rec, box any, put func([]byte) bool) {
 		var i int
 		if !b.careful {
@@ -104,10 +105,11 @@ func (f partitionFunc) place(b *builder, at *stepName, keys [][]byte) placer[any
 
 // Broadcast sends each value to all n partitions. See [PartitionBy] for the rules of repartitioning.
 func (s Stream[T]) Broadcast(n int) Stream[T] {
-	return move(s, repartition{"broadcast", n, broadcast})
+	s.flow, s.n = move(s.flow, s.n, repartition{"broadcast", n, broadcast})
+	return s
 }
 
-func broadcast(_ *builder, _ *stepName, keys [][]byte) placer[any] {
+func broadcast(_ *builder, _ *stepName, keys [][]byte) placer {
 	return func(_ *rec, _ any, put func([]byte) bool) {
 		for _, k := range keys {
 			if !put(k) {
@@ -119,16 +121,18 @@ func broadcast(_ *builder, _ *stepName, keys [][]byte) placer[any] {
 
 // Global sends all values to one partition. See [PartitionBy] for the rules of repartitioning.
 func (s Stream[T]) Global() Stream[T] {
-	return move(s, repartition{"global", 1, broadcast})
+	s.flow, s.n = move(s.flow, s.n, repartition{"global", 1, broadcast})
+	return s
 }
 
 // BatchGlobal sends all values of a batch to one of n partitions, which rotates with the txid. See [PartitionBy] for
 // the rules of repartitioning.
 func (s Stream[T]) BatchGlobal(n int) Stream[T] {
-	return move(s, repartition{"batch_global", n, rotate})
+	s.flow, s.n = move(s.flow, s.n, repartition{"batch_global", n, rotate})
+	return s
 }
 
-func rotate(_ *builder, _ *stepName, keys [][]byte) placer[any] {
+func rotate(_ *builder, _ *stepName, keys [][]byte) placer {
 	return func(rc *rec, _ any, put func([]byte) bool) {
 		put(keys[uint64(rc.tc.Batch.Txid)%uint64(len(keys))])
 	}
@@ -142,7 +146,7 @@ type repartition struct {
 	kind string
 	n    int
 	// place returns the placer of one task. keys has the key of each partition.
-	place func(b *builder, at *stepName, keys [][]byte) placer[any]
+	place func(b *builder, at *stepName, keys [][]byte) placer
 }
 
 func (r repartition) declare(m *mover) {
@@ -164,6 +168,6 @@ func (r repartition) declare(m *mover) {
 	if r.n == 1 {
 		p.onOneSlot(m.exchange)
 	}
-	m.send(r.n, func(b *builder) placer[any] { return r.place(b, m.step, partKeys(r.n)) })
-	m.receive(func(_ *rowsTask[any], _ []any, rows []row) []row { return rows })
+	m.send(r.n, func(b *builder) placer { return r.place(b, m.step, partKeys(r.n)) })
+	m.receive(func(_ *rowsTask, _ []any, rows []row) []row { return rows })
 }

@@ -31,7 +31,7 @@ import (
 // Each batch then applies whole transactions to all tables of the database. The table cannot have a TTL, a history or a
 // condition for removing rows.
 func Replicate[K comparable, V any](p *Pipeline, name string, src emitter.Source, keyName ...string) Table[K, V] {
-	t := Table[K, V]{p: p, name: name}
+	t := Table[K, V]{&tableDef{p: p, name: name}}
 	p.addState(name)
 	keys, errKeys := value.KeyOf[K](keyName...)
 	rows, errRows := rowReader[V](writers{use: value.Foreign})
@@ -161,9 +161,9 @@ func (s *stateRows) refuses(method string) bool {
 	if s.replicated {
 		s.p.errorf("%s: table %s is a copy of the database's; filter its rows downstream", method, s.name)
 	}
-	if s.updated {
+	if s.updater != nil {
 		s.p.errorf("%s: table %s belongs to UpdateByKey; delete its rows with Keyed.Delete, "+
 			"or keep its results with Latest", method, s.name)
 	}
-	return s.replicated || s.updated
+	return s.replicated || s.updater != nil
 }

@@ -28,19 +28,18 @@ type stateRows struct {
 	exchange *plan.Exchange // nil if the declaration has failed
 	sources  []*sourceDef
 	trail    *trail
-	rows     *node[stateRow] // the input of the downstream stage; nil if there is none
-	timed    bool            // the state's input stream has event times
-	keyed    *window.Windows // the shape of sessions or count windows; nil for other states
-	expires  func(Expiry)    // sets the TTL of AggregateRows; nil for other states
-	history  time.Duration   // how long a table keeps replaced rows
-	stamps   *stamps.Table   // nil unless it is a table of Latest that reads topics
-	remove   any             // the func(V) bool of Table.Remove; nil for none
+	rows     *node              // the input of the downstream stage; nil if there is none
+	timed    bool               // the state's input stream has event times
+	keyed    *window.Windows    // the shape of sessions or count windows; nil for other states
+	expires  func(Expiry)       // sets the TTL of AggregateRows; nil for other states
+	history  time.Duration      // how long a table keeps replaced rows
+	stamps   *stamps.Table      // nil unless it is a table of Latest that reads topics
+	remove   func(box any) bool // the condition of Table.Remove; nil for none
 	// neverCloses is true for count windows of changing rows.
 	neverCloses bool
-	captured    *captured  // nil unless it is a table of Capture
-	replicated  bool       // it is a table of Replicate
-	updated     bool       // it is a table of UpdateByKey
-	maps        *keyedMaps // of such a table; otherwise nil
+	captured    *captured   // nil unless it is a table of Capture
+	replicated  bool        // it is a table of Replicate
+	updater     *updaterDef // nil unless it is a table of UpdateByKey
 
 	decoded bool // an operator reads the rows of the table as Go values
 }
@@ -99,7 +98,7 @@ func Closed[R any, K comparable](s *State[K]) Stream[Result[K, R]] {
 func results[R any, K comparable](s *State[K], what string, kind plan.Emit) Stream[Result[K, R]] {
 	p := s.p
 	step := what + " " + s.name
-	out := Stream[Result[K, R]]{n: &node[Result[K, R]]{}, flow: &flow{p: p, sources: s.sources, trail: s.trail.downstream(&step)}}
+	out := Stream[Result[K, R]]{n: newNode[Result[K, R]](""), flow: &flow{p: p, sources: s.sources, trail: s.trail.downstream(&step)}}
 	if s.exchange == nil {
 		return out
 	}
@@ -132,8 +131,8 @@ func results[R any, K comparable](s *State[K], what string, kind plan.Emit) Stre
 		out.trail.updatesOf = s.name
 		p.report.dependsOnBatches(&step, perBatchEvents)
 	}
-	s.rows.outs = append(s.rows.outs, func(b *builder) push[stateRow] {
-		next := out.n.build(b)
+	s.rows.add(func(b *builder) push[stateRow] {
+		next := consumersOf(out, b)
 		dec, err := decoderOf[R](schema.Values, written)
 		if err != nil {
 			panic(err) // the same call succeeded above
@@ -172,24 +171,24 @@ func (s *stateRows) stage(step string) {
 	if s.p.hasStage(s.name) {
 		s.p.errorf("%s: a batch aggregate is named %q, too", step, s.name)
 	}
-	rows, name := &node[stateRow]{}, s.name
+	rows, name := newNode[stateRow](""), s.name
 	s.rows = rows
 	if w := s.keyed; w != nil {
 		s.exchange.Next = func() plan.StageTask {
-			return &resultTask{chains: chains[stateRow]{n: rows}, name: name, decode: keyedRow(w)}
+			return &resultTask{chains: chains{n: rows}, name: name, decode: keyedRow(w)}
 		}
 		return
 	}
 	w := s.exchange.OwnState().Schema.Window
 	s.exchange.Next = func() plan.StageTask {
-		return &resultTask{chains: chains[stateRow]{n: rows}, name: name, decode: timedRow(w), total: s.exchange.Total != nil}
+		return &resultTask{chains: chains{n: rows}, name: name, decode: timedRow(w), total: s.exchange.Total != nil}
 	}
 }
 
 // lateRows attaches a consumer for the values that the state's window operator finds to be late.
 func (s *stateRows) lateRows(f func(b *builder) push[stateRow]) {
 	s.stage("late for " + s.name)
-	s.rows.outs = append(s.rows.outs, func(b *builder) push[stateRow] {
+	s.rows.add(func(b *builder) push[stateRow] {
 		next := f(b)
 		return func(rc *rec, row stateRow) {
 			if row.kind == keyedwindow.Late {
@@ -201,7 +200,7 @@ func (s *stateRows) lateRows(f func(b *builder) push[stateRow]) {
 
 // resultTask forwards the rows of one shard of a state.
 type resultTask struct {
-	chains[stateRow]
+	chains
 	name   string
 	total  bool // see plan.Exchange.Total
 	decode func(tc *plan.TaskContext, key, b []byte) (row stateRow, time int64, err error)
@@ -281,7 +280,7 @@ func (t *resultTask) Row(key, b []byte) error {
 	t.rc.offset = t.row
 	t.rc.time = at
 	t.row++
-	t.forward(row)
+	forward(&t.chains, row)
 	return t.rc.err
 }
 

@@ -63,15 +63,18 @@ type sinkOrder struct {
 	exchange int // the index of the exchange that sorts them; 0 if there is none
 }
 
-func newSinkOrder[T any](from *flow, target Target[T]) *sinkOrder {
+// deleteCheck reports whether a target is an UpsertTarget, and returns the error of its DeleteEncoder.
+type deleteCheck func() (isUpsertTarget bool, err error)
+
+func newSinkOrder(from *flow, target anyTarget, deletes deleteCheck) *sinkOrder {
 	o := new(sinkOrder)
 	o.Inputs = from.p.inflows.order.stepsAt(from.at)
 	o.Needs = roworder.KeyOrder
 	if need, declared := roworder.NeedOf(target); declared {
 		o.Needs = need
-	} else if upserts, ok := target.(UpsertTarget[T]); !ok {
+	} else if ok, err := deletes(); !ok {
 		o.byRecord = true
-	} else if _, err := upserts.DeleteEncoder(); err != nil { // it has no key to delete by
+	} else if err != nil { // it has no key to delete by
 		o.Needs = roworder.PartitionOrder
 	}
 	return o

@@ -3,7 +3,6 @@ package engine
 import (
 	"encoding/binary"
 	"fmt"
-	"reflect"
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
@@ -196,17 +195,17 @@ func appendPartition(b []byte, p batch.Partition) []byte {
 }
 
 // rowsTask is the task after an exchange of rows. take applies the operator to each group.
-type rowsTask[R any] struct {
-	chains[R]
+type rowsTask struct {
+	chains
 	stage *plan.Exchange
 	sides []side
-	take  func(t *rowsTask[R], key []byte, rows []row) error
+	take  func(t *rowsTask, key []byte, rows []row) error
 	begin func() // if not nil, Begin calls it
 	group groupReader
 	sent  int64 // rows emitted
 }
 
-func (t *rowsTask[R]) Begin(tc *plan.TaskContext) error {
+func (t *rowsTask) Begin(tc *plan.TaskContext) error {
 	tc.Careful = true // there is no source record here, so a panic is attributed to its step and key
 	tc.Partition = batch.Partition{Source: t.stage.Name, Number: int32(tc.Shard)}
 	t.sent = 0
@@ -216,7 +215,7 @@ func (t *rowsTask[R]) Begin(tc *plan.TaskContext) error {
 	return t.start(tc)
 }
 
-func (t *rowsTask[R]) Row(key, group []byte) error {
+func (t *rowsTask) Row(key, group []byte) error {
 	rows, err := t.group.read(t.sides, group)
 	if err != nil {
 		return batch.NewError(batch.Permanent, batch.CodeInternal, t.stage.Name, fmt.Errorf("key %s: %w", value.KeyText(key), err), "")
@@ -231,29 +230,34 @@ func (t *rowsTask[R]) Row(key, group []byte) error {
 	return t.rc.err
 }
 
-func (t *rowsTask[R]) End() error { return t.finish() }
+func (t *rowsTask) End() error { return t.finish() }
 
-// send emits a result with the given event time.
-func (t *rowsTask[R]) send(v R, time int64, mayBeLate bool) {
+// beginResult describes the next result of the task.
+func (t *rowsTask) beginResult(time int64, mayBeLate bool) {
 	t.rc.offset = t.sent
 	t.rc.time = time
 	t.rc.mayBeLate = mayBeLate
 	t.sent++
-	t.forward(v)
 }
 
-// pass forwards a row from another task, with its origin.
-func (t *rowsTask[R]) pass(v R, r *row) {
+// emitTimed emits a result with the given event time.
+func emitTimed[R any](t *rowsTask, v R, time int64, mayBeLate bool) {
+	t.beginResult(time, mayBeLate)
+	forward(&t.chains, v)
+}
+
+// passOn forwards a row from another task, with its origin.
+func passOn[R any](t *rowsTask, v R, r *row) {
 	t.rc.from, t.rc.wire = r.from, r.wire
 	t.rc.order.inherited = r.order
-	t.send(v, r.time, r.mayBeLate)
+	emitTimed(t, v, r.time, r.mayBeLate)
 	t.rc.order.inherited = nil
 	t.rc.from, t.rc.wire = nil, nil
 }
 
 // rowsStage returns the stream after a new exchange of rows.
 func rowsStage[R any](p *Pipeline, kind, suffix string) (out Stream[R], e *plan.Exchange, index int) {
-	out.n = &node[R]{}
+	out.n = newNode[R]("")
 	out.flow, e, index = p.addRowsExchange(&out.n.stepName, kind, suffix)
 	return out, e, index
 }
@@ -289,23 +293,20 @@ func after(out, s *flow) {
 	}
 }
 
-// placer calls put with each key to which a value is sent. put returns false if the value cannot be sent.
-type placer[T any] func(rc *rec, v T, put func(key []byte) bool)
+// placer calls put with each key to which a boxed value is sent. put returns false if the value cannot be sent.
+type placer func(rc *rec, box any, put func(key []byte) bool)
 
 // sendRows sends the values of s to an exchange of rows.
-func sendRows[T any](
-	s Stream[T], e *plan.Exchange, index, side, parts int,
-	encode func(dst []byte, v *T) ([]byte, error), place func(b *builder) placer[T],
-) {
-	s.p.noteSent(e, reflect.TypeFor[T]())
-	attachExchange(s, index, func(b *builder) push[T] {
+func (s anyStream) sendRows(e *plan.Exchange, index, side, parts int, wire *value.AnyWire, place func(b *builder) placer) {
+	s.p.noteSent(e, s.n.of.Type)
+	s.sendBoxed(index, func(b *builder, variable any) func(*rec) {
 		o, keys := outboxOf(b, e, index, parts), place(b)
 		o.keepsTimestamps = slices.Contains(s.p.stamping.forwarders, &e.Parallel)
-		var cur T
+		current := wire.Bind(variable)
 		var of *rec
 		put := func(key []byte) bool {
 			slot, row := o.begin(of, key, side)
-			row, err := encode(row, &cur)
+			row, err := current.Append(row)
 			if err != nil {
 				of.bad(e.Name, err)
 				return false
@@ -314,30 +315,19 @@ func sendRows[T any](
 			of.tc.Keys.Row(index, key)
 			return true
 		}
-		return func(rc *rec, v T) {
-			cur, of = v, rc
-			keys(rc, v, put)
+		return func(rc *rec) {
+			of = rc
+			keys(rc, variable, put)
 		}
 	})
 }
 
-// byKey places values by their group's key.
-func byKey[K comparable, T any](g Grouped[K, T]) func(b *builder) placer[T] {
-	return func(b *builder) placer[T] {
-		var buf []byte
-		return func(rc *rec, v T, put func([]byte) bool) {
-			var k K
-			if !b.careful {
-				k = (*g.key)(v)
-			} else if !rc.guard("group by", func() { k = (*g.key)(v) }) {
-				return
-			}
-			var err error
-			if buf, err = g.codec.Encode(buf[:0], k); err != nil {
-				rc.bad("group by", err)
-				return
-			}
-			put(buf)
+// byKey places values by their key.
+func (g *group) byKey(b *builder) placer {
+	key := g.newWriter(b)
+	return func(rc *rec, box any, put func([]byte) bool) {
+		if key.encode(rc, "group by", box) {
+			put(key.encoded)
 		}
 	}
 }

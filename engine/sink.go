@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -46,7 +47,31 @@ type Target[T any] interface {
 func To[T any](s Stream[T], name string, target Target[T]) { sendTo(s, name, target, target.Encode) }
 
 // sendTo is To with an encoding of the caller's choice.
+//
+//go:noinline
 func sendTo[T, R any](s Stream[T], name string, target Target[R], encodeValue func(T, *sink.Record) error) *sinkDef {
+	encode := func(box any, r *sink.Record) error { return encodeValue(*box.(*T), r) }
+	deletes := func() (isUpsertTarget bool, err error) {
+		upserts, ok := target.(UpsertTarget[R])
+		if ok {
+			_, err = upserts.DeleteEncoder()
+		}
+		return ok, err
+	}
+	return anyStream{s.flow, s.n}.sendTo(name, target, deletes, s, probe.Func2(&encodeValue), encode)
+}
+
+// anyTarget is a Target of any type.
+type anyTarget interface {
+	Describe() string
+	Open(pipeline, name string, env emitter.Env) (sink.Sink, error)
+}
+
+// sendTo implements the function with that name. typed is s as a Stream.
+func (s anyStream) sendTo(
+	name string, target anyTarget, deletes deleteCheck, typed any,
+	function *probe.Function, encodeValue func(box any, r *sink.Record) error,
+) *sinkDef {
 	p := s.p
 	p.checkName("sink", name)
 	for _, d := range p.sinks {
@@ -55,14 +80,14 @@ func sendTo[T, R any](s Stream[T], name string, target Target[R], encodeValue fu
 		}
 	}
 	def := addSink(p, name, target)
-	def.order = newSinkOrder(s.flow, target)
+	def.order = newSinkOrder(s.flow, target, deletes)
 	def.trail = s.trail
 	p.report.sink(name, s.trail)
-	p.defineFlow(s.trail, "sink "+name, target.Describe()+" from "+describePaths(s.trail, s))
-	p.describe("sink %s: %s, from %s", name, def.plan.Describe, describePaths(s.trail, s))
+	p.defineFlow(s.trail, "sink "+name, target.Describe()+" from "+describePaths(s.trail, typed))
+	p.describe("sink %s: %s, from %s", name, def.plan.Describe, describePaths(s.trail, typed))
 	step := "sink " + name
-	p.watchAs("encoder", &step, probe.Func2(&encodeValue))
-	attach(s, func(b *builder) push[T] {
+	p.watchAs("encoder", &step, function)
+	s.attachBoxed(func(b *builder) push[any] {
 		var buf *sink.Buffer
 		var tapped *sinktap.Task // nil except in a test
 		b.begin = append(b.begin, func(rc *rec) {
@@ -74,18 +99,16 @@ func sendTo[T, R any](s Stream[T], name string, target Target[R], encodeValue fu
 		keys := p.newOrderKeys(b, &def.order.Step)
 		sorter := sinkorder.Sender{Exchange: def.order.exchange}
 		var r sink.Record
-		var v T
-		encode := func() error { return encodeValue(v, &r) }
-		return func(rc *rec, in T) {
-			v, r = in, sink.Record{Timestamp: sink.NoTimestamp, Headers: r.Headers[:0]}
+		return func(rc *rec, box any) {
+			r = sink.Record{Timestamp: sink.NoTimestamp, Headers: r.Headers[:0]}
 			if rc.time != txstate.NoTime {
 				r.Timestamp = rc.time / int64(time.Millisecond)
 			}
-			if !rc.try(b, step, encode) {
+			if !rc.try(b, step, func() error { return encodeValue(box, &r) }) {
 				return
 			}
 			if tapped != nil {
-				tapped.Add(&r, in)
+				tapped.Add(&r, reflect.ValueOf(box).Elem().Interface())
 			}
 			r.Offset = rc.offset
 			if rc.from != nil {
@@ -155,7 +178,7 @@ func (p *Pipeline) sinkTraits() map[string]plan.SinkTraits {
 }
 
 // addSink adds a sink to the pipeline. The caller connects its input.
-func addSink[T any](p *Pipeline, name string, target Target[T]) *sinkDef {
+func addSink(p *Pipeline, name string, target anyTarget) *sinkDef {
 	if v, ok := target.(interface{ Validate() error }); ok {
 		if err := v.Validate(); err != nil {
 			p.errorf("sink %s: %w", name, err)

@@ -17,10 +17,13 @@ import (
 // If compare panics when a value is compared with itself, that value is a bad record. If it panics only for two
 // different values, none of the batch's values are emitted, and together they count as one bad row.
 func (s Stream[T]) BatchSort(compare func(a, b T) int) Stream[T] {
-	return move(s, batchSort{compareBoxed(s.p, "batch_sort", compare)})
+	s.flow, s.n = move(s.flow, s.n, batchSort{compareBoxed(s.p, "batch_sort", compare)})
+	return s
 }
 
 // compareBoxed adapts a comparison to boxed values.
+//
+//go:noinline
 func compareBoxed[T any](p *Pipeline, step string, compare func(a, b T) int) func(a, b any) int {
 	p.watch(&step, probe.Func2(&compare))
 	return func(a, b any) int { return compare(*a.(*T), *b.(*T)) }
@@ -30,7 +33,7 @@ type batchSort struct{ compare func(a, b any) int }
 
 func (s batchSort) declare(m *mover) { arrange(m, "batch_sort", 0, s.sort) }
 
-func (s batchSort) sort(t *rowsTask[any], vals []any, rows []row) []row {
+func (s batchSort) sort(t *rowsTask, vals []any, rows []row) []row {
 	sorted := make([]row, 0, len(rows))
 	for _, r := range rows {
 		t.rc.from, t.rc.wire = r.from, r.wire
@@ -56,17 +59,22 @@ func BatchSortBy[N cmp.Ordered, T any](s Stream[T], by func(T) N) Stream[T] {
 // BatchLimit emits the first n values of each batch and drops the rest. After a BatchSort these are the n least, and
 // otherwise the first by source id, topic, partition and offset. All fields of T must be exported.
 func (s Stream[T]) BatchLimit(n int) Stream[T] {
+	s.flow, s.n = limitBatch(s.flow, s.n, n)
+	return s
+}
+
+func limitBatch(in *flow, at *node, n int) (*flow, *node) {
 	if n < 1 {
-		s.p.errorf("batch_limit of %d: the limit must be at least 1", n)
-		return s
+		in.p.errorf("batch_limit of %d: the limit must be at least 1", n)
+		return in, at
 	}
-	return move(s, batchLimit{n})
+	return move(in, at, batchLimit{n})
 }
 
 type batchLimit struct{ n int }
 
 func (l batchLimit) declare(m *mover) {
-	arrange(m, fmt.Sprintf("batch_limit of %d", l.n), l.n, func(t *rowsTask[any], _ []any, rows []row) []row {
+	arrange(m, fmt.Sprintf("batch_limit of %d", l.n), l.n, func(t *rowsTask, _ []any, rows []row) []row {
 		return first(t, rows, l.n)
 	})
 	m.in.p.orderOf(m.exchange).Emits = roworder.Forwarded
@@ -95,13 +103,12 @@ func BatchLimitBy[K comparable, T any](g Grouped[K, T], n int) Stream[T] {
 	}
 	p.orderOf(e).Emits = roworder.Shuffled
 	e.KeyColumns = g.codec.Columns()
-	sendRows(g.s, e, index, 0, 0, wire.Append, func(b *builder) placer[T] {
-		return limited(b, n, byKey(g)(b))
-	})
+	keys := groupOf(g)
+	keys.in.sendRows(e, index, 0, 0, wire.Any(), func(b *builder) placer { return limited(b, n, keys.byKey(b)) })
 	e.Next = func() plan.StageTask {
 		vals := &sideOf[T]{wire: wire}
-		t := &rowsTask[T]{chains: chains[T]{n: out.n}, stage: e, sides: []side{vals}}
-		t.take = func(t *rowsTask[T], _ []byte, rows []row) error {
+		t := &rowsTask{chains: chains{n: out.n}, stage: e, sides: []side{vals}}
+		t.take = func(t *rowsTask, _ []byte, rows []row) error {
 			return passAll(t, vals.vals, first(t, rows, n))
 		}
 		return t
@@ -120,7 +127,7 @@ func arrange(m *mover, kind string, limit int, order rowChoice) {
 		p.errorf("%s: %w", kind, err)
 		return
 	}
-	m.send(1, func(b *builder) placer[any] {
+	m.send(1, func(b *builder) placer {
 		all := broadcast(b, m.step, partKeys(1))
 		if limit == 0 {
 			return all
@@ -132,7 +139,7 @@ func arrange(m *mover, kind string, limit int, order rowChoice) {
 
 // limited wraps place so that a task sends at most n values for each key. The next stage would drop any further ones. A
 // value that cannot be sent does not count towards n.
-func limited[T any](b *builder, n int, place placer[T]) placer[T] {
+func limited(b *builder, n int, place placer) placer {
 	l := &plan.Limiter{Rows: int64(n)}
 	b.begin = append(b.begin, func(*rec) { l.Reset() })
 	var of *rec
@@ -148,14 +155,14 @@ func limited[T any](b *builder, n int, place placer[T]) placer[T] {
 		l.Note(key)
 		return true
 	}
-	return func(rc *rec, v T, send func(key []byte) bool) {
+	return func(rc *rec, v any, send func(key []byte) bool) {
 		of, put = rc, send
 		place(rc, v, limit)
 	}
 }
 
 // first returns the first n rows, and counts the others as dropped.
-func first[T any](t *rowsTask[T], rows []row, n int) []row {
+func first(t *rowsTask, rows []row, n int) []row {
 	if len(rows) > n {
 		t.rc.tc.Filtered += int64(len(rows) - n)
 		rows = rows[:n]
@@ -164,9 +171,9 @@ func first[T any](t *rowsTask[T], rows []row, n int) []row {
 }
 
 // passAll forwards rows unchanged.
-func passAll[T any](t *rowsTask[T], vals []T, rows []row) error {
+func passAll[T any](t *rowsTask, vals []T, rows []row) error {
 	for i := range rows {
-		t.pass(vals[rows[i].at], &rows[i])
+		passOn(t, vals[rows[i].at], &rows[i])
 		if t.rc.err != nil {
 			break
 		}

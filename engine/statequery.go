@@ -82,7 +82,7 @@ func queryAggregate[V, R, T any, K comparable](s Stream[T], st *State[K], f func
 
 // RowsOf returns the named state of a [PartitionPersist], which must already be declared, as a table for [Lookup].
 func RowsOf[K comparable, V any](p *Pipeline, name string) Table[K, V] {
-	t := Table[K, V]{p: p, name: name}
+	t := Table[K, V]{&tableDef{p: p, name: name}}
 	at := slices.IndexFunc(p.persists, func(q *plan.Persist) bool { return q.Name == name })
 	if at < 0 {
 		p.errorf("RowsOf: no PartitionPersist has declared a state %q", name)
@@ -133,7 +133,7 @@ func lookupInState[T any, K comparable, V, R any](s Stream[T], t Table[K, V], ke
 	if err != nil {
 		return derive[R](s) // the table's declaration has recorded the error
 	}
-	rows, err := t.reader()
+	rows, err := readerOf[V](t.tableDef)
 	if err != nil {
 		return derive[R](s)
 	}
@@ -173,8 +173,8 @@ func queryRows[K comparable, T, V, R any](
 	e.Next = func() plan.StageTask {
 		carried := &carriedSide[T]{wire: wire}
 		known := &knownRows[V]{stage: e, state: name, decode: decoder()}
-		t := &rowsTask[R]{chains: chains[R]{n: out.n}, stage: e, sides: []side{carried}, begin: known.forget}
-		t.take = func(t *rowsTask[R], key []byte, rows []row) error {
+		t := &rowsTask{chains: chains{n: out.n}, stage: e, sides: []side{carried}, begin: known.forget}
+		t.take = func(t *rowsTask, key []byte, rows []row) error {
 			found, err := known.find(t.rc.tc, key)
 			if err != nil {
 				return err
@@ -183,12 +183,12 @@ func queryRows[K comparable, T, V, R any](
 			t.rc.from, t.rc.wire = r.from, r.wire
 			var result R
 			if t.rc.guard(e.Name, func() { result = f(carried.value, found) }) {
-				t.pass(result, r)
+				passOn(t, result, r)
 			}
 			t.rc.from, t.rc.wire = nil, nil
 			return nil
 		}
-		return lookupTask[R, V]{t, known}
+		return lookupTask[V]{t, known}
 	}
 	return out
 }

@@ -11,13 +11,13 @@ import (
 )
 
 // lookupTask is the task of a lookup in a state.
-type lookupTask[R, V any] struct {
-	*rowsTask[R]
+type lookupTask[V any] struct {
+	*rowsTask
 	known *knownRows[V]
 }
 
 // Expect implements plan.LookupTask.
-func (t lookupTask[R, V]) Expect(keys [][]byte) {
+func (t lookupTask[V]) Expect(keys [][]byte) {
 	t.known.rows.Expect(keys, t.rc.tc.State(t.known.state))
 }
 

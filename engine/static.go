@@ -15,7 +15,10 @@ import (
 )
 
 // Table holds rows by key for [Lookup]. It is either static ([Static]) or maintained from a stream ([Latest]).
-type Table[K comparable, V any] struct {
+type Table[K comparable, V any] struct{ *tableDef }
+
+// tableDef is a Table of any type. Like flow, it has no methods.
+type tableDef struct {
 	p     *Pipeline
 	name  string
 	index int // of a static table
@@ -39,7 +42,7 @@ func Static[K comparable, V any](p *Pipeline, name string, src emitter.Source, d
 	if dec.CSV() {
 		framing = emitter.CSV
 	}
-	t := Table[K, V]{p: p, name: name, static: true, index: len(p.statics)}
+	t := Table[K, V]{&tableDef{p: p, name: name, static: true, index: len(p.statics)}}
 	st := &plan.Static{
 		Name:   name,
 		Fields: fieldsOf(dec),
@@ -69,7 +72,7 @@ func buildTable[K comparable, V any](name string, parts []plan.StaticPart, dec c
 			r := &part.Chunk.Records[i]
 			v := new(V)
 			var k K
-			err := decodeCarefully(d, r, v)
+			err := decodeCarefully(func() error { return d.Decode(r, v) })
 			if err == nil {
 				err = catch(func() { k = key(*v) })
 			}
@@ -94,7 +97,7 @@ func badRow(name string, p batch.Partition, offset int64, err error) error {
 // not be modified. A static table is read in place. For any other table the rules of [StateQuery] apply: the lookup
 // sees the updates of the current batch.
 func Lookup[T any, K comparable, V, R any](s Stream[T], t Table[K, V], key func(T) K, f func(v T, row *V) R) Stream[R] {
-	if t.moving != nil {
+	if t.moving != nil && !refusesWindows(t.tableDef, "Lookup") {
 		return lookupInState(s, t, key, f)
 	}
 	out := derive[R](s)
@@ -113,7 +116,7 @@ func Lookup[T any, K comparable, V, R any](s Stream[T], t Table[K, V], key func(
 	s.p.report.dependsOnBatches(&out.n.step, "finds the version of the table that was loaded when the batch ran")
 	attach(s, func(b *builder) push[T] {
 		step := out.n.step
-		next := out.n.build(b)
+		next := consumersOf(out, b)
 		var table map[K]*V
 		b.begin = append(b.begin, func(rc *rec) { table, _ = rc.tc.Statics[t.index].(map[K]*V) })
 		if check := keyTypeCheck[K, V](t.name); check != nil && !b.careful {

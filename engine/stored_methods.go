@@ -135,8 +135,8 @@ func (s *stateRows) use() value.Use {
 	return value.Displayed
 }
 
-// reader returns the codec that decodes the table's rows. An operator must call it when it is declared.
-func (t Table[K, V]) reader() (*value.Row[V], error) {
+// readerOf returns the codec that decodes a table's rows. An operator must call it when it is declared.
+func readerOf[V any](t *tableDef) (*value.Row[V], error) {
 	if t.rows != nil {
 		t.rows.decoded = true
 	}

@@ -6,7 +6,6 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/internal/base/aggcell"
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/aggport"
@@ -74,11 +73,11 @@ func (r reshaping) sides() [2]plan.RewriteValue {
 }
 
 // cellTypes describes the Go values in an aggregation's cells. The result is zero if the user has implemented its table.
-func cellTypes[T any](a agg.Aggregation[T]) aggport.Types {
-	if a.Err() != nil {
+func cellTypes(a boxedAggregation) aggport.Types {
+	if a.of.Err() != nil {
 		return aggport.Types{}
 	}
-	if table, ok := a.NewTable().(aggport.Typed); ok {
+	if table, ok := a.newTable().cells.(aggport.Typed); ok {
 		return table.StoredTypes()
 	}
 	return aggport.Types{}

@@ -3,7 +3,6 @@ package engine
 import (
 	"context"
 	"fmt"
-	"reflect"
 	"slices"
 
 	"github.com/tridentd/tridentd/codec"
@@ -18,7 +17,7 @@ import (
 type Stream[T any] struct {
 	_ [0]func() // streams cannot be compared
 	*flow
-	n *node[T]
+	n *node
 }
 
 // flow is the part of a Stream that does not depend on its type. It has no methods, because the compiler would repeat
@@ -28,26 +27,17 @@ type flow struct {
 	p       *Pipeline
 	sources []*sourceDef
 	root    *sourceDef // the source, if the stream comes directly from From; otherwise nil
-	timed   bool       // its values have an event time
-	trail   *trail
-	at      []*int // parallelism limits of the tasks that the stream runs in; nil if there are none
+	// ofRecords is the source if each value comes from one of its records, by steps that only map and filter.
+	ofRecords *sourceDef
+	timed     bool // its values have an event time
+	trail     *trail
+	at        []*int // parallelism limits of the tasks that the stream runs in; nil if there are none
 }
 
 // derive returns a new stream downstream of s, which runs in the same tasks.
 func derive[U, T any](s Stream[T]) Stream[U] {
-	n := &node[U]{}
-	return Stream[U]{flow: downstream(s.flow, &n.stepName), n: n}
-}
-
-// downstream returns the flow after a step that runs in the tasks of f.
-func downstream(f *flow, n *stepName) *flow {
-	return &flow{p: f.p, sources: f.sources, timed: f.timed, trail: f.trail.downstream(&n.step), at: f.at}
-}
-
-// attach adds a consumer of the values of s.
-func attach[T any](s Stream[T], f func(b *builder) push[T]) {
-	s.n.outs = append(s.n.outs, f)
-	s.n.functions = s.p.functions
+	out := anyStream{s.flow, s.n}.deriveAt(newNode[U](""))
+	return Stream[U]{flow: out.flow, n: out.n}
 }
 
 // SourceOption is a setting of one source.
@@ -61,6 +51,22 @@ func SkipTombstones(s *sourceDef) { s.skipTombstones = true }
 // From returns the stream of a source's records. id identifies the source in the ledger, metrics and errors. It also
 // separates the source's offsets from those of other sources that read the same data.
 func From[T any](p *Pipeline, id string, src emitter.Source, dec codec.Decoder[T], opts ...SourceOption) Stream[T] {
+	n := newNode[T]("decode")
+	newTask := func() *sourceTask { return newSourceTask(dec.New()) }
+	return Stream[T]{flow: p.addSource(id, src, dec, newTask, n, opts), n: n}
+}
+
+// anyDecoder is a codec.Decoder of any type.
+type anyDecoder interface {
+	Describe() string
+	CSV() bool
+	Err() error
+}
+
+// addSource implements From. The source's values go to n.
+func (p *Pipeline) addSource(
+	id string, src emitter.Source, dec anyDecoder, newTask func() *sourceTask, n *node, opts []SourceOption,
+) *flow {
 	p.checkName("source", id)
 	for _, s := range p.sources {
 		if s.plan.ID == id {
@@ -72,7 +78,6 @@ func From[T any](p *Pipeline, id string, src emitter.Source, dec codec.Decoder[T
 	}
 	p.noteCodec("source "+id, dec)
 	src = expecting(src, dec)
-	n := &node[T]{stepName: stepName{step: "decode"}}
 	framing := emitter.Lines
 	if dec.CSV() {
 		framing = emitter.CSV
@@ -86,10 +91,13 @@ func From[T any](p *Pipeline, id string, src emitter.Source, dec codec.Decoder[T
 	def.format = plantext.ParseTraits(def.decode)
 	def.plan.Partitioned = isPartitioned(src, dec)
 	def.plan.NewTask = func() plan.Task {
-		return &sourceTask[T]{chains: chains[T]{n: n}, dec: dec.New(), skipTombstones: def.skipTombstones}
+		t := newTask()
+		t.n = n
+		t.skipTombstones = def.skipTombstones
+		return t
 	}
 	if (def.format.Debezium || def.format.Avro) && dec.Err() == nil {
-		sample := dec.New()
+		sample := newTask().dec
 		def.plan.Fields, def.transactions = fieldsOf(sample), transactionsOf(sample)
 		if d, ok := sample.(changeDecoder); ok {
 			def.changes = d.ChangeDecoder()
@@ -127,7 +135,7 @@ func From[T any](p *Pipeline, id string, src emitter.Source, dec codec.Decoder[T
 	}
 	p.checkDistributed(def.plan)
 	p.sources = append(p.sources, def)
-	p.decodes(id, reflect.TypeFor[T]())
+	p.decodes(id, n.of.Type)
 	p.describe("source %s: %s, decode %s", id, def.desc, def.decode)
 	if def.skipTombstones {
 		p.describe("  tombstones are skipped")
@@ -135,8 +143,9 @@ func From[T any](p *Pipeline, id string, src emitter.Source, dec codec.Decoder[T
 	if def.plan.LoadFirst {
 		p.describe("  loaded before others begin")
 	}
-	decoded := &flow{p: p, sources: []*sourceDef{def}, root: def, trail: &trail{source: def}, at: []*int{&def.plan.Parallel}}
-	return Stream[T]{flow: decoded, n: n}
+	return &flow{
+		p: p, sources: []*sourceDef{def}, root: def, ofRecords: def, trail: &trail{source: def}, at: []*int{&def.plan.Parallel},
+	}
 }
 
 // Merge returns the union of streams. Each key of a later operator or sink gets the values of one source partition in the
@@ -144,10 +153,18 @@ func From[T any](p *Pipeline, id string, src emitter.Source, dec codec.Decoder[T
 // are in the order in which their branches were declared. Within a batch, partitions are ordered by source, topic and
 // number.
 func Merge[T any](first Stream[T], others ...Stream[T]) Stream[T] {
-	out := derive[T](first)
+	rest := make([]anyStream, len(others))
+	for i, s := range others {
+		rest[i] = anyStream{s.flow, s.n}
+	}
+	out := merge(anyStream{first.flow, first.n}, rest)
+	return Stream[T]{flow: out.flow, n: out.n}
+}
+
+func merge(first anyStream, others []anyStream) anyStream {
+	out := first.derive()
 	out.trail.passesAll = true
-	forward := func(b *builder) push[T] { return out.n.build(b) }
-	attach(first, forward)
+	first.attach(builtConsumer(out.n.build))
 	for _, s := range others {
 		if s.p != first.p {
 			first.p.reportForeignStream("Merge", s.p)
@@ -160,7 +177,7 @@ func Merge[T any](first Stream[T], others ...Stream[T]) Stream[T] {
 			}
 		}
 		out.at = append(slices.Clip(out.at), s.at...)
-		attach(s, forward)
+		s.attach(builtConsumer(out.n.build))
 		out.trail.from = append(out.trail.from, s.trail)
 	}
 	out.n.named(first.p, "merge", fmt.Sprintf(" of %d streams", len(others)+1))

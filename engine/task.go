@@ -3,19 +3,12 @@ package engine
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/internal/base/phrase"
-	"github.com/tridentd/tridentd/internal/base/probe"
 	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/format/debezium"
-	"github.com/tridentd/tridentd/internal/format/hive"
-	"github.com/tridentd/tridentd/internal/format/schemaid"
-	"github.com/tridentd/tridentd/internal/op/cdc"
 	"github.com/tridentd/tridentd/internal/op/stamps"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
@@ -185,17 +178,6 @@ func (rc *rec) try(b *builder, step string, f func() error) (ok bool) {
 	return err == nil
 }
 
-// push passes a value to the next operator.
-type push[T any] func(rc *rec, v T)
-
-// node is a point in the graph to which consumers attach.
-type node[T any] struct {
-	stepName
-	outs []func(b *builder) push[T]
-	// functions is that of the pipeline. It may be nil.
-	functions *probe.Set
-}
-
 // builder builds the closures of one task. No other task shares them, so they can keep buffers without locking.
 type builder struct {
 	careful bool
@@ -207,70 +189,36 @@ type builder struct {
 	scoped
 }
 
-// build returns the function that passes a value to all consumers of the node. It is built once for each builder, even
-// if several paths lead to the node.
-func (n *node[T]) build(b *builder) push[T] {
-	if f, ok := b.memo[n]; ok {
-		b.reachNode(n)
-		return f.(push[T])
-	}
-	sinks := make([]push[T], 0, len(n.outs))
-	for _, o := range n.outs {
-		before := b.mark()
-		sink := o(b)
-		if b.keeps(n, before) {
-			sinks = append(sinks, sink)
-		}
-	}
-	var f push[T]
-	switch len(sinks) {
-	case 0:
-		f = func(*rec, T) {}
-	case 1:
-		f = sinks[0]
-	default:
-		f = func(rc *rec, v T) {
-			for _, s := range sinks {
-				s(rc, v)
-			}
-		}
-	}
-	if n.functions.IsInstalled() {
-		f = observable(n.functions, f, sinks)
-	}
-	b.memo[n] = f
-	return f
-}
-
 // chain is a node and all operators downstream of it, built for one task.
-type chain[T any] struct {
-	push       push[T]
+type chain struct {
+	push       any // the push of the node's type
 	begin, end []func(rc *rec)
 }
 
-// chainStart is the node at which the chain of a task starts: a node or a boxedNode.
-type chainStart[T any] interface {
-	build(b *builder) push[T]
+// chainStart is the node at which the chain of a task starts.
+type chainStart interface {
+	// build returns a push.
+	build(b *builder) any
 }
 
-func newChain[T any](n chainStart[T], careful bool, scope *fillScope) *chain[T] {
+func newChain(n chainStart, careful bool, scope *fillScope) *chain {
 	b := &builder{careful: careful, memo: map[any]any{}, scoped: scoped{scope: scope}}
 	f := n.build(b)
-	return &chain[T]{push: f, begin: b.begin, end: b.end}
+	return &chain{push: f, begin: b.begin, end: b.end}
 }
 
 // chains holds the two variants of a task's chain. The fast one lets a panic reach the executor, which then reruns the
 // task with the careful one. The careful one recovers from panics around each call of a user's function, so it can
 // identify the record and the step.
-type chains[T any] struct {
-	n             chainStart[T]
-	fast, careful *chain[T]
-	cur           *chain[T]
+type chains struct {
+	n             chainStart
+	fast, careful *chain
+	cur           *chain
 	rc            rec
 	recomputing
 }
 
-func (c *chains[T]) start(tc *plan.TaskContext) error {
+func (c *chains) start(tc *plan.TaskContext) error {
 	c.rc = rec{tc: tc, time: txstate.NoTime, recomputing: c.recomputing}
 	which := &c.fast
 	if tc.Careful {
@@ -286,7 +234,7 @@ func (c *chains[T]) start(tc *plan.TaskContext) error {
 	return c.rc.err
 }
 
-func (c *chains[T]) finish() error {
+func (c *chains) finish() error {
 	rejectedBefore := c.rc.tc.CountRejected()
 	for _, f := range slices.Backward(c.cur.end) {
 		if c.rc.err != nil {
@@ -299,108 +247,6 @@ func (c *chains[T]) finish() error {
 		c.rc.tc.SortRejected()
 	}
 	return c.rc.err
-}
-
-// sourceTask decodes the records of one partition and pushes them through its chain.
-type sourceTask[T any] struct {
-	chains[T]
-	dec    codec.Decode[T]
-	fields []string
-	header bool         // fields have been given to dec
-	inPath hive.Columns // the partition columns that dec was last given
-	v      T
-
-	skipTombstones bool
-}
-
-func (t *sourceTask[T]) Begin(tc *plan.TaskContext) error {
-	if d, ok := t.dec.(interface{ SetTopic(string) }); ok {
-		d.SetTopic(tc.Partition.Topic)
-	}
-	schemaid.Announce(t.dec, &tc.Lookups)
-	if !slices.Equal(t.inPath, tc.PartitionColumns) {
-		t.inPath = tc.PartitionColumns
-		t.header = false
-		hive.Announce(t.dec, t.inPath)
-	}
-	return t.start(tc)
-}
-
-func (t *sourceTask[T]) Process(c *batch.Chunk) error {
-	if !t.header || !slices.Equal(t.fields, c.Fields) {
-		t.fields, t.header = slices.Clone(c.Fields), true
-		if err := beginDecoding(t.dec, t.fields); err != nil {
-			t.header = false
-			return batch.NewError(batch.Permanent, batch.CodeBadRecord, "decode", err, batch.RemedyOf(err)).
-				At(t.rc.tc.Partition, batch.NoOffset)
-		}
-	}
-	rc, f := &t.rc, t.cur.push
-	var zero T
-	for i := range c.Records {
-		rc.tc.Meter.Tick()
-		r := &c.Records[i]
-		if r.Value == nil && t.skipTombstones {
-			rc.tc.Rows.Emitted++
-			rc.tc.Filtered++
-			continue
-		}
-		rc.r = r
-		rc.offset = r.Offset
-		rc.time = txstate.NoTime
-		t.v = zero
-		var err error
-		if rc.tc.Careful {
-			err = decodeCarefully(t.dec, r, &t.v)
-		} else {
-			err = t.dec.Decode(r, &t.v)
-		}
-		if err != nil {
-			if e, ok := errors.AsType[*batch.Error](err); ok && e.Code != batch.CodeBadRecord {
-				return e.At(rc.tc.Partition, r.Offset)
-			}
-			if r.Value == nil {
-				err = batch.WithRemedy(err, "the record is a tombstone: pass engine.SkipTombstones to engine.From, "+
-					"or decode it with codec.Nullable")
-			}
-			rc.bad("decode", err)
-		} else {
-			rc.tc.Rows.Emitted++
-			f(rc, t.v)
-		}
-		if rc.err != nil {
-			return rc.err
-		}
-	}
-	return nil
-}
-
-// beginDecoding calls d.Begin, and returns a panic as an error.
-func beginDecoding[T any](d codec.Decode[T], fields []string) (err error) {
-	panicked := catch(func() { err = d.Begin(fields) })
-	return cmp.Or(panicked, err)
-}
-
-// decodeCarefully calls d.Decode, and returns a panic as an error.
-func decodeCarefully[T any](d codec.Decode[T], r *batch.Record, into *T) (err error) {
-	panicked := catch(func() { err = d.Decode(r, into) })
-	return cmp.Or(panicked, err)
-}
-
-func (t *sourceTask[T]) End() error {
-	checkEventTime(t.rc.tc)
-	if d := t.ChangeDecoder(); d != nil {
-		cdc.WarnOfHex(t.rc.tc, d)
-	}
-	return t.finish()
-}
-
-// ChangeDecoder implements cdc.ChangeTask.
-func (t *sourceTask[T]) ChangeDecoder() *debezium.Decoder {
-	if d, ok := t.dec.(changeDecoder); ok {
-		return d.ChangeDecoder()
-	}
-	return nil
 }
 
 // inGo words the errors of decoders and encoders for a user of the Go API. A rejected row stores its error as text.

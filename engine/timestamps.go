@@ -3,6 +3,7 @@ package engine
 import (
 	"fmt"
 	"math"
+	"strings"
 	"time"
 
 	"github.com/tridentd/tridentd/codec"
@@ -41,68 +42,85 @@ const UnsetLateness time.Duration = math.MinInt64
 
 // EventTime assigns each value of a source an event time, which determines its windows. The watermark is the largest
 // event time seen, minus lateness. A window closes once the watermark has passed its end. Values that arrive later are
-// rejected and go to the state _rejected, even if lateness is 0. To stop instead, pass [UnsetLateness]. EventTime must
-// directly follow [From].
+// rejected and go to the state _rejected, even if lateness is 0. To stop instead, pass [UnsetLateness].
+//
+// A source has one event time. Between [From] and EventTime, there can be only steps that map or filter its values:
+// [Map], [TryMap], [FlatMap], [Each], [Process], [Stream.Filter], [Stream.TryFilter] and [Stream.Peek]. A record that
+// they drop does not raise the watermark, so a partition that has only such records holds it back until it is idle.
 //
 // If the source feeds [Capture], only the events with a new row need a time. Those of a snapshot do not advance the
 // watermark if the table has a History or a TTL in event time, or if the source also feeds [AggregateWindows], or a join or
 // an [OverRows] with a retention.
 func (s Stream[T]) EventTime(f func(T) time.Time, lateness time.Duration, opts ...TimeOption) Stream[T] {
-	out := derive[T](s)
+	timeOf := func(box any) time.Time { return f(*box.(*T)) }
+	s.flow, s.n = eventTime(s.flow, s.n, probe.Func1(&f), timeOf, lateness, opts)
+	return s
+}
+
+func eventTime(
+	in *flow, n *node, function *probe.Function, timeOf func(box any) time.Time, lateness time.Duration, opts []TimeOption,
+) (*flow, *node) {
+	s := anyStream{in, n}
+	out := s.derive()
 	out.timed = true
 	out.trail.passesAll = true
-	if !declareEventTime(s.flow, lateness, opts) {
-		return out
+	if !declareEventTime(in, lateness, opts) {
+		return out.flow, out.n
 	}
+	out.ofRecords = in.ofRecords
 	out.n.step = plan.EventTimeStep
-	s.p.watch(&out.n.step, probe.Func1(&f))
-	attach(s, func(b *builder) push[T] {
-		next := out.n.build(b)
-		stamps := newStamper(b, s.root)
-		opOf, _ := s.root.changeOp.(func(T) codec.ChangeOp)
-		return func(rc *rec, v T) {
+	in.p.watch(&out.n.step, function)
+	s.attachBoxed(func(b *builder) push[any] {
+		next := out.n.buildBoxed(b)
+		stamps := newStamper(b, in.ofRecords)
+		opOf := in.ofRecords.changeOp
+		return func(rc *rec, box any) {
 			var t time.Time
 			if !b.careful {
-				t = f(v)
-			} else if !rc.guard(plan.EventTimeStep, func() { t = f(v) }) {
+				t = timeOf(box)
+			} else if !rc.guard(plan.EventTimeStep, func() { t = timeOf(box) }) {
 				return
 			}
 			var op codec.ChangeOp
 			if opOf != nil {
-				op = opOf(v)
+				op = opOf(box)
 			}
 			if stamps.stamp(rc, t, op) {
-				next(rc, v)
+				next(rc, box)
 			}
 		}
 	})
-	return out
+	return out.flow, out.n
 }
 
 // declareEventTime adds the settings of event time to the source of s. It reports whether s can have an event time.
 func declareEventTime(s *flow, lateness time.Duration, opts []TimeOption) bool {
+	source := s.ofRecords
 	switch {
-	case s.root == nil:
-		s.p.errorf("EventTime: it must directly follow From")
+	case source == nil:
+		s.p.errorf("EventTime: only steps that map or filter can be between From and it; call it earlier, on each source")
 		return false
-	case s.root.plan.Time != nil:
-		s.p.errorf("source %s: EventTime is given twice", s.root.plan.ID)
+	case source.plan.Time != nil:
+		s.p.errorf("source %s: EventTime is given twice; call it once, before the stream branches", source.plan.ID)
 		return false
 	case lateness < 0 && lateness != UnsetLateness:
-		s.p.errorf("source %s: EventTime: negative lateness %s", s.root.plan.ID, lateness)
+		s.p.errorf("source %s: EventTime: negative lateness %s", source.plan.ID, lateness)
 	}
 	et := &plan.EventTime{Lateness: max(lateness, 0), LatenessUnset: lateness == UnsetLateness}
 	for _, o := range opts {
 		o((*timeSettings)(et))
 	}
 	if et.Idle < 0 || et.Future < 0 {
-		s.p.errorf("source %s: EventTime: negative bound", s.root.plan.ID)
+		s.p.errorf("source %s: EventTime: negative bound", source.plan.ID)
 	}
-	s.root.plan.Time = et
-	s.p.describe("  event time of %s: lateness %s, idle after %s, at most %s ahead", s.root.plan.ID, et.Lateness, et.Idle, et.Future)
+	source.plan.Time = et
+	if paths, _ := s.trail.paths(); len(paths[0].Steps) > 0 {
+		source.timeSteps = " after " + strings.Join(paths[0].Steps, " > ")
+	}
+	s.p.describe("  event time of %s: lateness %s, idle after %s, at most %s ahead", source.plan.ID, et.Lateness, et.Idle, et.Future)
 	if et.Advances {
-		s.p.describe("  the watermark of %s advances while it is idle", s.root.plan.ID)
-		s.p.report.dependsOnBatches(&s.root.plan.ID, "its watermark advances with batch time while it is idle (AdvanceWhenIdle)")
+		s.p.describe("  the watermark of %s advances while it is idle", source.plan.ID)
+		s.p.report.dependsOnBatches(&source.plan.ID, "its watermark advances with batch time while it is idle (AdvanceWhenIdle)")
 	}
 	return true
 }

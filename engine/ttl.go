@@ -42,20 +42,20 @@ func (s *State[K]) expire(ttl time.Duration, clock plan.Clock) {
 
 // TTL is like [State.TTL] for a table of [Latest] or [Capture].
 func (t Table[K, V]) TTL(ttl time.Duration) Table[K, V] {
-	t.expire(ttl, plan.ClockEvent)
+	expireTable(t.tableDef, ttl, plan.ClockEvent)
 	return t
 }
 
 // TTLByBatch is like [State.TTLByBatch] for a table of [Latest] or [Capture].
 func (t Table[K, V]) TTLByBatch(ttl time.Duration) Table[K, V] {
-	t.expire(ttl, plan.ClockBatch)
+	expireTable(t.tableDef, ttl, plan.ClockBatch)
 	return t
 }
 
-func (t Table[K, V]) expire(ttl time.Duration, clock plan.Clock) {
+func expireTable(t *tableDef, ttl time.Duration, clock plan.Clock) {
 	switch s := t.rows; {
 	case s == nil:
-		t.needsLatest("TTL")
+		needsLatest(t, "TTL")
 	case s.refuses("TTL"):
 	case s.history > 0:
 		t.p.errorf("TTL: table %s has a history, which excludes a TTL", t.name)

@@ -16,39 +16,46 @@ import (
 // Accept, and begins empty. A removed one needs Drop, which deletes its entries, or Rename, which gives them to a new map
 // of the same table. A rebuild of the table settles both.
 func (t Table[K, V]) Maps(maps ...anyKeyedMap) Table[K, V] {
+	declareMaps(t.tableDef, maps)
+	return t
+}
+
+func declareMaps(t *tableDef, maps []anyKeyedMap) {
 	p := t.p
 	switch {
-	case t.rows == nil || t.rows.maps == nil:
+	case t.rows == nil || t.rows.updater == nil:
 		p.errorf("Maps: %s is not the table of an updater", t.name)
-	case t.rows.maps.declared != nil:
+	case t.rows.updater.maps != nil:
 		p.errorf("Maps: it is called twice for %s; pass all maps in one call", t.name)
-	case slices.ContainsFunc(maps, func(m anyKeyedMap) bool { return m == nil || m.mapName() == "" }):
+	case slices.ContainsFunc(maps, func(m anyKeyedMap) bool { return m == nil || m.untyped() == nil || m.untyped().name == "" }):
 		p.errorf("Maps: a map of %s has no name; create it with NewKeyedMap", t.name)
 	default:
-		byName := func(a, b anyKeyedMap) int { return cmp.Compare(a.mapName(), b.mapName()) }
-		t.rows.maps.declared = slices.SortedFunc(slices.Values(maps), byName)
-		for _, m := range t.rows.maps.declared {
+		u := t.rows.updater
+		for _, m := range maps {
+			u.maps = append(u.maps, m.untyped())
+		}
+		slices.SortFunc(u.maps, func(a, b *mapDef) int { return cmp.Compare(a.name, b.name) })
+		for _, m := range u.maps {
 			m.declare(p, t.rows.exchange)
 		}
 	}
-	return t
 }
 
 // anyKeyedMap is a *KeyedMap with any type arguments.
 type anyKeyedMap interface {
-	mapName() string
-	// declare adds the map to the updater with the given exchange.
-	declare(p *Pipeline, e *plan.Exchange)
+	// untyped returns nil for a nil pointer.
+	untyped() *mapDef
 }
 
-func (m *KeyedMap[K, V]) mapName() string {
+func (m *KeyedMap[K, V]) untyped() *mapDef {
 	if m == nil {
-		return ""
+		return nil
 	}
-	return m.name
+	return &m.def
 }
 
-func (m *KeyedMap[K, V]) declare(p *Pipeline, e *plan.Exchange) {
+// declare adds the map to the updater with the given exchange.
+func (m *mapDef) declare(p *Pipeline, e *plan.Exchange) {
 	table := e.Rows().Schema
 	stored := &storedMap{table: table, name: m.name}
 	p.checkName("map", m.name)
@@ -61,51 +68,44 @@ func (m *KeyedMap[K, V]) declare(p *Pipeline, e *plan.Exchange) {
 		return
 	}
 	stored.key = m.keys.Columns()
-	values := reflect.TypeFor[V]()
+	values := m.typeOf("Value")
 	if m.values == nil {
 		values = reflect.TypeFor[bool]() // see setMember
 	}
-	p.storesMap(stored, reflect.TypeFor[K](), values)
+	p.storesMap(stored, m.typeOf("Key"), values)
 	e.Process().Maps = append(e.Process().Maps, stored.fullName())
 	p.describe("  %s: keep the map %s", table.Name, m.name)
 	p.readable = append(p.readable, func() *plan.Stream { return m.readable(stored.fullName(), e) })
 }
 
 // readable returns the stream through which readers get the entries of the updater with the given exchange.
-func (m *KeyedMap[K, V]) readable(name string, e *plan.Exchange) *plan.Stream {
-	decode := func(t *operatorTask[identified[Result[K, V]]], _, result []byte) error {
+func (m *mapDef) readable(name string, e *plan.Exchange) *plan.Stream {
+	decode := func(t *operatorTask, _, result []byte) error {
 		key, row, err := updater.ReadEntry(result)
 		if err != nil {
 			return err
 		}
-		var entry Result[K, V]
-		if entry.Key, err = m.keys.Decode(key); err != nil {
+		entry := reflect.New(m.entry)
+		pointerTo := func(field string) any { return entry.Elem().FieldByName(field).Addr().Interface() }
+		variables := m.variablesAt(pointerTo("Key"), pointerTo("Value"))
+		if err := variables.decode(key, row); err != nil {
 			return err
 		}
-		if err := m.decodeValue(row, &entry.Value); err != nil {
-			return err
-		}
-		t.emit(identified[Result[K, V]]{Row: entry})
+		emitUntimed(&t.rowsTask, entry.Interface())
 		return nil
 	}
-	s := readableStream(name, updater.MapReader(e, m.name), m.flat(), decode)
+	collect := func(add func(box any)) any { return push[any](func(_ *rec, box any) { add(box) }) }
+	s := readableStream(name, updater.MapReader(e, m.name), rowCollector{m.entry, collect}, m.flat(), decode)
 	s.Schema.Name = name
 	return s
 }
 
 // flat converts an entry to the columns of its key and its value.
-func (m *KeyedMap[K, V]) flat() flat[Result[K, V]] {
-	keys := flatOf[K]("key")
-	values := flat[V]{encode: func(dst []byte, _ V) ([]byte, error) { return dst, nil }}
-	if m.values != nil {
-		values = flatOf[V]("value")
+func (m *mapDef) flat() flat {
+	columns := flatField(m.entry, "Key", "key")
+	columns.columns = m.keys.Columns()
+	if m.values == nil {
+		return columns
 	}
-	encode := func(dst []byte, entry Result[K, V]) ([]byte, error) {
-		dst, err := keys.encode(dst, entry.Key)
-		if err != nil {
-			return dst, err
-		}
-		return values.encode(dst, entry.Value)
-	}
-	return flat[Result[K, V]]{slices.Concat(m.keys.Columns(), values.columns), cmp.Or(keys.err, values.err), encode}
+	return columns.then(flatField(m.entry, "Value", "value"))
 }

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"math"
 	"reflect"
 	"slices"
@@ -61,11 +62,10 @@ func FromTableEntries[K comparable, V any](t Table[K, V]) Updating[Result[K, V]]
 
 func fromTable[K comparable, V, R any](t Table[K, V], f func(K, V) R) Updating[R] {
 	keys, errKeys := value.KeyOf[K]()
-	rows, errRows := t.reader()
+	rows, errRows := readerOf[V](t.tableDef)
 	s := t.rows
-	if s == nil || errKeys != nil || errRows != nil {
-		t.needsLatest("FromTable")
-		return updatingOf(Stream[identified[R]]{n: &node[identified[R]]{}, flow: &flow{p: t.p, trail: &trail{}}})
+	if !canFollow(t.tableDef, cmp.Or(errKeys, errRows)) {
+		return updatingOf(Stream[identified[R]]{n: newNode[identified[R]](""), flow: &flow{p: t.p, trail: &trail{}}})
 	}
 	return follow(s, func(row stateRow) (r R, err error) {
 		k, err := keys.Decode(row.key)
@@ -77,11 +77,20 @@ func fromTable[K comparable, V, R any](t Table[K, V], f func(K, V) R) Updating[R
 	})
 }
 
+// canFollow reports whether FromTable can read a table, and otherwise records why not. err is that of its codecs.
+func canFollow(t *tableDef, err error) bool {
+	if t.rows == nil || err != nil {
+		needsLatest(t, "FromTable")
+		return false
+	}
+	return !refusesWindows(t, "FromTable")
+}
+
 // FromState returns the current rows of an aggregate. R is as in [Updates]. A row is retracted when it is replaced,
 // when it expires, when its group loses its last row, and when its session is merged into another. The end of a
 // window's retention retracts nothing.
 func FromState[R any, K comparable](s *State[K]) Updating[Result[K, R]] {
-	failed := updatingOf(Stream[identified[Result[K, R]]]{n: &node[identified[Result[K, R]]]{}, flow: &flow{p: s.p, trail: s.trail}})
+	failed := updatingOf(Stream[identified[Result[K, R]]]{n: newNode[identified[Result[K, R]]](""), flow: &flow{p: s.p, trail: s.trail}})
 	if s.exchange == nil {
 		return failed // Aggregate has recorded the error
 	}
@@ -106,7 +115,7 @@ func FromState[R any, K comparable](s *State[K]) Updating[Result[K, R]] {
 func follow[R any](s *stateRows, decode func(stateRow) (R, error)) Updating[R] {
 	step := "rows of " + s.name
 	out := Stream[identified[R]]{
-		n:    &node[identified[R]]{},
+		n:    newNode[identified[R]](""),
 		flow: &flow{p: s.p, sources: s.sources, trail: s.trail.downstream(&step), at: []*int{&s.exchange.Parallel}},
 	}
 	rows := s.exchange.Rows()
@@ -123,8 +132,8 @@ func follow[R any](s *stateRows, decode func(stateRow) (R, error)) Updating[R] {
 	from := newProducer(s.exchange, slices.Index(s.p.exchanges, s.exchange), rows.Schema.Key)
 	from.windowed, out.trail.state = s.keyed != nil || rows.Schema.Window != nil, s.name
 	s.p.report.updating(s.name, columnNames(rows.Schema.Key))
-	s.rows.outs = append(s.rows.outs, func(b *builder) push[stateRow] {
-		next := out.n.build(b)
+	s.rows.add(func(b *builder) push[stateRow] {
+		next := consumersOf(out, b)
 		var key, buf []byte
 		return func(rc *rec, row stateRow) {
 			if row.kind == keyedwindow.Late {
@@ -210,7 +219,7 @@ func convert[T, U any](s Stream[T], f func(T) U) Stream[U] {
 	out := derive[U](s)
 	out.trail.passesAll = true
 	attach(s, func(b *builder) push[T] {
-		next := out.n.build(b)
+		next := consumersOf(out, b)
 		return func(rc *rec, v T) { next(rc, f(v)) }
 	})
 	return out

@@ -52,7 +52,7 @@ func LookupRowsAsOf[T any, K comparable, V, R any](
 
 	out, from := outputOf[identified[R]](o), newProducer(o.e, o.index, slices.Concat(keys, rows))
 	out.n.nullKeys = separateNulls[K](o.e, plan.HasNull)
-	readableStageOf(o, out, func(t *operatorTask[identified[R]], key, b []byte) error {
+	readableStageOf(o, out, func(t *operatorTask, key, b []byte) error {
 		released, err := asof.ReadReleased(b)
 		if err != nil {
 			return err
@@ -73,7 +73,7 @@ func LookupRowsAsOf[T any, K comparable, V, R any](
 		}
 		found, err := l.find(&t.rc, key, at.Nanos())
 		if err == nil && t.rc.err == nil && t.call(func() { r.Row = f(v, found) }) {
-			t.emit(r)
+			emitUntimed(&t.rowsTask, r)
 		}
 		return err
 	})
@@ -90,7 +90,7 @@ type rowAt[T any] struct {
 func withinHistory[T any](u Updating[T], o *operator, table *stateRows, timeOf func(T) time.Time) Updating[rowAt[T]] {
 	out := derive[identified[rowAt[T]]](u.s)
 	attach(u.s, func(b *builder) push[identified[T]] {
-		next := out.n.build(b)
+		next := consumersOf(out, b)
 		var oldest int64
 		b.begin = append(b.begin, func(rc *rec) { oldest = historyStart(rc, table) })
 		return func(rc *rec, r identified[T]) {

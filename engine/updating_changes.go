@@ -99,7 +99,7 @@ func changesOf[T any](
 	o.p.report.appendOnly(o.name)
 	sendChanges(u, o, key, wireEncoder(wire))
 	out := outputOf[Change[T]](o)
-	stageOf(o.e, out, func(t *operatorTask[Change[T]], _, deltas []byte) error {
+	stageOf(o.e, out, func(t *operatorTask, _, deltas []byte) error {
 		changes, err := plan.ReadChanges(nil, deltas)
 		if err != nil {
 			return err
@@ -112,7 +112,7 @@ func changesOf[T any](
 			if change.Row, err = decodeWire(wire, c.Row); err != nil || t.rc.err != nil {
 				break
 			}
-			t.emit(change)
+			emitUntimed(&t.rowsTask, change)
 		}
 		return err
 	})

@@ -192,7 +192,7 @@ func joinRows[K comparable, A, B, R any](
 	} else {
 		o.p.report.appendOnly(name)
 	}
-	readableStageOf(o, out.s, func(t *operatorTask[identified[R]], key, encoded []byte) error {
+	readableStageOf(o, out.s, func(t *operatorTask, key, encoded []byte) error {
 		joined, err := join.ReadResult(encoded)
 		if err != nil {
 			return err
@@ -222,7 +222,7 @@ func joinRows[K comparable, A, B, R any](
 				out.old.push(&t.rc, r.Row)
 			}
 		case t.call(makeRow):
-			t.emit(r)
+			emitUntimed(&t.rowsTask, r)
 		}
 		return err
 	})

@@ -204,9 +204,15 @@ func (o *operator) rowsSchema(key, rows []state.Column) state.Schema {
 
 // outputOf returns the stream after an operator, which has no event time.
 func outputOf[R any](o *operator) Stream[R] {
-	n := &node[R]{stepName: stepName{step: o.name, kind: "operator"}}
+	n := newNode[R](o.name)
+	return Stream[R]{n: n, flow: o.outputAt(n)}
+}
+
+// outputAt is outputOf for a stream with the given node.
+func (o *operator) outputAt(n *node) *flow {
+	n.kind = "operator"
 	o.trail.id = stepID{plan.VersionOfState, o.name}
-	return Stream[R]{n: n, flow: &flow{p: o.p, sources: o.sources, trail: o.trail, at: []*int{&o.e.Parallel}}}
+	return &flow{p: o.p, sources: o.sources, trail: o.trail, at: []*int{&o.e.Parallel}}
 }
 
 // encoder appends the encoding of a value, or of a part of it. It calls the user's functions.
@@ -268,25 +274,25 @@ func sendChanges[T any](u Updating[T], o *operator, key, row encoder[T]) {
 }
 
 // operatorTask is the stage after an operator, in one shard.
-type operatorTask[R any] struct {
-	rowsTask[R]
+type operatorTask struct {
+	rowsTask
 	// row handles the bytes that the operator emitted for a key. It returns an error if they are malformed.
-	row func(t *operatorTask[R], key, b []byte) error
+	row func(t *operatorTask, key, b []byte) error
 
 	identity, buf []byte // scratch space
 }
 
 // stageOf defines the stage after exchange e. Its tasks call row for each result of e, and row emits values to out.
-func stageOf[R any](e *plan.Exchange, out Stream[R], row func(t *operatorTask[R], key, b []byte) error) {
+func stageOf[R any](e *plan.Exchange, out Stream[R], row func(t *operatorTask, key, b []byte) error) {
 	e.Next = func() plan.StageTask { return newOperatorTask(e, out.n, row) }
 }
 
-func newOperatorTask[R any](e *plan.Exchange, out *node[R], row func(t *operatorTask[R], key, b []byte) error) plan.StageTask {
-	return &operatorTask[R]{rowsTask: rowsTask[R]{chains: chains[R]{n: out}, stage: e}, row: row}
+func newOperatorTask(e *plan.Exchange, out chainStart, row func(t *operatorTask, key, b []byte) error) plan.StageTask {
+	return &operatorTask{rowsTask: rowsTask{chains: chains{n: out}, stage: e}, row: row}
 }
 
 // Row implements plan.StageTask.
-func (t *operatorTask[R]) Row(key, b []byte) error {
+func (t *operatorTask) Row(key, b []byte) error {
 	t.rc.key = key
 	if err := t.row(t, key, b); err != nil {
 		return internalError(t.stage.Name, key, err)
@@ -294,11 +300,11 @@ func (t *operatorTask[R]) Row(key, b []byte) error {
 	return t.rc.err
 }
 
-// emit pushes a row that has no event time.
-func (t *operatorTask[R]) emit(r R) { t.send(r, txstate.NoTime, false) }
+// emitUntimed emits a result that has no event time.
+func emitUntimed[R any](t *rowsTask, r R) { emitTimed(t, r, txstate.NoTime, false) }
 
 // call runs a function of the user that makes the next row. If it panics, the row is rejected.
-func (t *operatorTask[R]) call(f func()) bool {
+func (t *operatorTask) call(f func()) bool {
 	t.rc.offset = t.sent
 	ok := t.rc.guard(t.stage.Name, f)
 	if !ok {

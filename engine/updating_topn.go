@@ -163,7 +163,7 @@ func selectRows[K comparable, T, R any](
 		row, err := decodeWire(wire, fields)
 		return result(int(r.Rank), row), err
 	}
-	readableStageOf(o, out, func(t *operatorTask[identified[R]], key, b []byte) error {
+	readableStageOf(o, out, func(t *operatorTask, key, b []byte) error {
 		r, err := topn.ReadRanked(b)
 		if err != nil {
 			return err
@@ -175,7 +175,7 @@ func selectRows[K comparable, T, R any](
 		}
 		row, err := decode(r)
 		if err == nil {
-			t.emit(identified[R]{id, row})
+			emitUntimed(&t.rowsTask, identified[R]{id, row})
 		}
 		return err
 	})

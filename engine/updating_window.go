@@ -148,7 +148,7 @@ type windowedRow[T any] struct {
 func (w RowWindows[T]) spread(u Updating[T], step string) Updating[windowedRow[T]] {
 	out := derive[identified[windowedRow[T]]](u.s)
 	attach(u.s, func(b *builder) push[identified[T]] {
-		next := out.n.build(b)
+		next := consumersOf(out, b)
 		var layout window.Layout
 		if !w.windows.Keyed() {
 			layout = w.windows.Fixed().Layout()

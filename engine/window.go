@@ -12,22 +12,22 @@ import (
 )
 
 // windows holds the window settings of a Grouped.
-type windows[T any] struct {
+type windows struct {
 	plan.Windows
 	hasRetention bool          // the user has set it
 	time         *state.Window // the cached result of Windows.Fixed
-	late         lateValues[T]
+	late         lateValues
 }
 
 // lateValues is the destination of the values that are too late for their windows.
-type lateValues[T any] struct {
-	n    *node[T] // the stream of LateOf; if nil, late values are rejected
-	wire *value.Wire[T]
+type lateValues struct {
+	n    *node // the stream of LateOf; if nil, late values are rejected
+	wire *value.AnyWire
 	from *stateRows // the group's first aggregate; only it emits late values, to avoid duplicates
 }
 
 // settings returns the windows for the plan, or nil if w is nil.
-func (w *windows[T]) settings() *plan.Windows {
+func (w *windows) settings() *plan.Windows {
 	if w == nil {
 		return nil
 	}
@@ -36,7 +36,7 @@ func (w *windows[T]) settings() *plan.Windows {
 
 // handling returns what the aggregate with state s does with late values. Without LateOf, every aggregate rejects them.
 // With it, the group's first aggregate forwards them and the others drop them.
-func (l *lateValues[T]) handling(s *stateRows) aggregate.LateRows {
+func (l *lateValues) handling(s *stateRows) aggregate.LateRows {
 	switch {
 	case l.n == nil:
 		return aggregate.RejectLate
@@ -85,7 +85,7 @@ func GroupByWindow[K comparable, T any](s Stream[T], w window.Windows, key func(
 	for _, o := range opts {
 		o(&set)
 	}
-	g.windows = &windows[T]{Windows: plan.Windows{Shape: w, Retention: set.retention}, hasRetention: set.hasRetention}
+	g.windows = &windows{Windows: plan.Windows{Shape: w, Retention: set.retention}, hasRetention: set.hasRetention}
 	g.windows.HidesOpen = set.hidesOpen
 	if !s.timed && g.windows.ByEventTime() {
 		s.p.errorf("GroupByWindow: the stream has no event time; call EventTime on each of its sources, and group before any BatchAggregate")
@@ -121,10 +121,12 @@ func GroupByWindow[K comparable, T any](s Stream[T], w window.Windows, key func(
 // reached the end of all the value's windows. With sessions, a value is late if no open session includes it and the
 // watermark has reached its time plus the session gap. Sessions also require all fields of T to be exported.
 //
-// After an [UpdateInTimeOrder] of g, it returns the values whose time is before that watermark.
+// After an [UpdateInTimeOrder] of g, it returns the values whose time is before that watermark. With windows, it can
+// also follow an [UpdateByKey] instead of an aggregate.
 func LateOf[K comparable, T any](g Grouped[K, T]) Stream[T] {
-	if g.late.of != nil {
-		return lateForUpdater(g)
+	if g.late.takeFromUpdater(g.windows) {
+		out := lateForUpdater(groupOf(g))
+		return Stream[T]{flow: out.flow, n: out.n}
 	}
 	p := g.s.p
 	out := derive[T](g.s)
@@ -143,6 +145,7 @@ func LateOf[K comparable, T any](g Grouped[K, T]) Stream[T] {
 		return out
 	}
 	w.late.n = out.n
+	g.late.forwarded = true
 	out.n.step = "late for " + w.late.from.name
 	p.describe("  late for %s: sent on", w.late.from.name)
 	if !w.Keyed() {
@@ -153,11 +156,11 @@ func LateOf[K comparable, T any](g Grouped[K, T]) Stream[T] {
 		p.errorf("LateOf: %w", err)
 		return out
 	}
-	w.late.wire = wire
+	w.late.wire = wire.Any()
 	out.trail.lateFor = w.late.from.name
 	p.inflows.hidden = true // the values come from the tasks after the aggregate
 	w.late.from.lateRows(func(b *builder) push[stateRow] {
-		next := out.n.build(b)
+		next := consumersOf(out, b)
 		return func(rc *rec, row stateRow) {
 			var v T
 			if _, err := wire.DecodeInto(row.cells, &v); err != nil {
@@ -173,9 +176,9 @@ func LateOf[K comparable, T any](g Grouped[K, T]) Stream[T] {
 }
 
 // tooLate rejects or forwards a value whose windows have all closed.
-func (c *combine[K, T]) tooLate(rc *rec, v T, start int64) {
+func (c *combine) tooLate(rc *rec, start int64) {
 	if c.late != nil {
-		c.late(rc, v)
+		c.late(rc, c.value)
 		return
 	}
 	if c.g.windows.late.n != nil {
@@ -185,7 +188,7 @@ func (c *combine[K, T]) tooLate(rc *rec, v T, start int64) {
 }
 
 // addToOpenWindows adds a value to each open window that contains it. If all of them have closed, the value is late.
-func (c *combine[K, T]) addToOpenWindows(rc *rec, v T) {
+func (c *combine) addToOpenWindows(rc *rec) {
 	w := c.g.windows.time
 	at := rc.time
 	if w.ByBatch {
@@ -196,13 +199,13 @@ func (c *combine[K, T]) addToOpenWindows(rc *rec, v T) {
 	for _, start := range c.starts {
 		if c.mark.Closed(c.layout.End(start)) && rc.canBeLate() {
 			missed++
-		} else if !c.put(rc, start, v) {
+		} else if !c.put(rc, start) {
 			return
 		}
 	}
 	switch {
 	case missed == len(c.starts):
-		c.tooLate(rc, v, c.starts[len(c.starts)-1])
+		c.tooLate(rc, c.starts[len(c.starts)-1])
 	case missed > 0 && c.g.windows.late.n == nil:
 		rc.notePartlyLate(c.name, c.mark, c.starts[0])
 	}

@@ -37,18 +37,18 @@ func (s *stateRows) checkShown(reader string) {
 }
 
 // addSlides adds the exchange that holds the open sliding windows of an aggregate. That of the aggregate must follow.
-func (g Grouped[K, T]) addSlides(results *plan.State) {
-	p := g.s.p
+func (g *group) addSlides(results *plan.State) {
+	p := g.in.p
 	e := sliding.NewExchange(results, len(p.exchanges)+1)
 	p.exchanges = append(p.exchanges, e)
 	if g.windows.ByEventTime() {
-		p.timed[e.OwnState()] = g.s.sources
+		p.timed[e.OwnState()] = g.in.sources
 	}
-	p.define(g.s.trail, e.OwnState().Schema.Name, "group", "aggregate")
+	p.define(g.in.trail, e.OwnState().Schema.Name, "group", "aggregate")
 }
 
 // addToSpan is addToOpenWindows for a state that hides them. One group stands for all open windows of the value.
-func (c *combine[K, T]) addToSpan(rc *rec, v T) {
+func (c *combine) addToSpan(rc *rec) {
 	at := rc.time
 	if c.g.windows.time.ByBatch {
 		at = rc.tc.Batch.Time.UnixNano()
@@ -59,10 +59,10 @@ func (c *combine[K, T]) addToSpan(rc *rec, v T) {
 		open.From = max(all.From, c.slides.FirstOpen(int64(c.mark)))
 	}
 	if open.IsEmpty() {
-		c.tooLate(rc, v, c.slides.Start(all.To-1))
+		c.tooLate(rc, c.slides.Start(all.To-1))
 		return
 	}
-	if c.put(rc, open.Pack(), v) && open != all && c.g.windows.late.n == nil {
+	if c.put(rc, open.Pack()) && open != all && c.g.windows.late.n == nil {
 		rc.notePartlyLate(c.name, c.mark, c.slides.Start(all.From))
 	}
 	c.endValue(rc)

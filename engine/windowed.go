@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/keyedwindow"
@@ -10,14 +9,15 @@ import (
 )
 
 // sendEach adds e, whose operator maintains keyed windows, to the pipeline, and sends it one delta for each value.
-func (g Grouped[K, T]) sendEach(name string, a agg.Aggregation[T], e *plan.Exchange) {
-	p := g.s.p
+func (g *aggregator) sendEach(e *plan.Exchange) {
+	p, name, a := g.in.p, g.name, g.a.of
 	index := len(p.exchanges)
 	p.exchanges = append(p.exchanges, e)
 	e.KeyColumns = g.codec.Columns()
 	p.orderOf(e).Needs = aggregateNeeds(a.Columns(), g.windows.settings())
-	attachExchange(g.s, index, func(b *builder) push[T] {
-		v := &valueSender[K, T]{g: g, name: name, e: e, index: index, table: a.NewTable(), careful: b.careful}
+	g.in.sendBoxed(index, func(b *builder, variable any) func(*rec) {
+		v := &valueSender{g: g, name: name, e: e, index: index, careful: b.careful, value: variable, writer: g.newWriter(b)}
+		v.table = g.a.newTable()
 		v.locator = newLocator("aggregate "+name, a, false)
 		b.begin = append(b.begin, v.reset)
 		return v.send
@@ -26,70 +26,64 @@ func (g Grouped[K, T]) sendEach(name string, a agg.Aggregation[T], e *plan.Excha
 
 // valueSender sends each value of a task to a window operator as an aggregate of its own. The operator decides which
 // values belong together.
-type valueSender[K comparable, T any] struct {
-	g       Grouped[K, T]
+type valueSender struct {
+	g       *aggregator
 	name    string
 	e       *plan.Exchange
 	index   int
 	careful bool
 
-	table   agg.Table[T]
+	value   any // the variable with the current value
+	writer  *keyWriter
+	table   boxedTable
 	locator *locator
 	mark    plan.Watermark
 	delta   keyedwindow.Delta
-	key     []byte
 	cells   []byte
 	wire    []byte
 	buf     []byte
 }
 
-func (s *valueSender[K, T]) reset(rc *rec) {
+func (s *valueSender) reset(rc *rec) {
 	s.mark = rc.tc.Watermark(s.e.OwnState().TimeSources)
 }
 
-func (s *valueSender[K, T]) send(rc *rec, v T) {
-	var k K
-	if !s.careful {
-		k = (*s.g.key)(v)
-	} else if !rc.guard("group by", func() { k = (*s.g.key)(v) }) {
+func (s *valueSender) send(rc *rec) {
+	if !s.writer.encode(rc, "group by", s.value) {
 		return
 	}
-	var err error
-	if s.key, err = s.g.codec.Encode(s.key[:0], k); err != nil {
-		rc.bad("group by", err)
-		return
-	}
-	rc.tc.Keys.Row(s.index, s.key)
-	if !s.lift(rc, v) || !s.locator.accepts(rc, s.table, 0) {
+	key := s.writer.encoded
+	rc.tc.Keys.Row(s.index, key)
+	if !s.lift(rc) || !s.locator.accepts(rc, s.table.cells, 0) {
 		return
 	}
 	s.locator.reset()
 	s.locator.note(rc, 0)
-	s.cells = s.locator.appendDelta(rc, s.cells[:0], s.table, 0, s.key)
+	s.cells = s.locator.appendDelta(rc, s.cells[:0], s.table.cells, 0, key)
 	out := s.cells
 	if s.g.windows.Shape.Kind() == window.OfSession {
-		if !s.session(rc, &v) {
+		if !s.session(rc) {
 			return
 		}
 		out = s.buf
 	}
-	if err := rc.send(s.index, s.key, out); err != nil {
+	if err := rc.send(s.index, key, out); err != nil {
 		rc.fail(batch.NewError(batch.Permanent, batch.CodeBatchTooLarge, "aggregate", err, "lower the batch's MaxRecords"))
 	}
 }
 
-// lift aggregates v alone into the table's only slot.
-func (s *valueSender[K, T]) lift(rc *rec, v T) bool {
-	s.table.Reset()
-	slot := s.table.New()
+// lift aggregates the value alone into the table's only slot.
+func (s *valueSender) lift(rc *rec) bool {
+	s.table.cells.Reset()
+	slot := s.table.cells.New()
 	step := "aggregate " + s.name
 	var err error
 	if s.careful {
 		var ok bool
-		if ok, err = addCarefully(rc, s.table, s.locator, slot, step, v); !ok && err == nil {
+		if ok, err = addCarefully(rc, s.table, s.locator, slot, step, s.value); !ok && err == nil {
 			return false
 		}
-	} else if err = s.table.Add(slot, v); isBadRecord(err) {
+	} else if err = s.table.add(slot, s.value); isBadRecord(err) {
 		rc.bad(step, err)
 		return false
 	}
@@ -100,15 +94,15 @@ func (s *valueSender[K, T]) lift(rc *rec, v T) bool {
 	return true
 }
 
-// session encodes the delta for a session window into s.buf, and reports whether it succeeded. If v may be late, the
-// delta also has what the operator needs to reject or forward it.
-func (s *valueSender[K, T]) session(rc *rec, v *T) bool {
+// session encodes the delta for a session window into s.buf, and reports whether it succeeded. If the value may be late,
+// the delta also has what the operator needs to reject or forward it.
+func (s *valueSender) session(rc *rec) bool {
 	s.delta = keyedwindow.Delta{Time: rc.time, Cells: s.cells}
 	if s.mark.SessionEnded(rc.time, s.g.windows.Shape.Size()) && rc.canBeLate() {
 		s.delta.Origin = originOf(rc)
 		if wire := s.g.windows.late.wire; wire != nil {
 			var err error
-			if s.wire, err = wire.Append(s.wire[:0], v); err != nil {
+			if s.wire, err = wire.Append(s.wire[:0], s.value); err != nil {
 				rc.bad("late for "+s.name, err)
 				return false
 			}

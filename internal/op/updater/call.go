@@ -14,29 +14,32 @@ type Call struct {
 	Context *plan.KeyContext
 	// Time is the time of the call; txstate.NoTime for a record without an event time.
 	Time int64
+	// Window is the window with which Context.Key begins. It is zero if the updater has none.
+	Window Window
 
-	firing  int64  // the time of the timer that is being handled; txstate.NoTime for a record
+	firing  Timer  // the timer that is being handled; its time is txstate.NoTime for a record
 	value   []byte // empty if the key has none
 	edits   []timerEdit
 	results []byte // each with its length
 	failure error  // follows the bad-record policy
 	fatal   error  // fails the batch
 
-	table    string  // the name of the updater's table
-	maps     *mapSet // nil until a function uses a map
-	buf      []byte  // holds a value that has been set
-	measured int     // the size of the effects that is known to fit in memory
+	table    string   // the name of the updater's table
+	windows  *Windows // nil if it has none
+	maps     *mapSet  // nil until a function uses a map
+	buf      []byte   // holds a value that has been set
+	measured int      // the size of the effects that is known to fit in memory
 }
 
 type timerEdit struct {
-	at      int64
+	Timer
 	cancels bool
 }
 
 func (c *Call) begin(context *plan.KeyContext, value []byte, at int64) {
 	c.Context = context
 	c.Time = at
-	c.firing = txstate.NoTime
+	c.firing.At = txstate.NoTime
 	c.value = value
 	c.edits = c.edits[:0]
 	c.results = c.results[:0]
@@ -78,17 +81,24 @@ func (c *Call) Emit(result []byte) {
 	}
 }
 
-// SetTimer sets a timer. A timer can set only later ones, so that they fire in order of time.
-func (c *Call) SetTimer(at int64) {
-	if at <= c.firing {
-		c.Fail(fmt.Errorf("SetTimer(%s): a timer can only set timers after its own time", plan.TimeText(at)))
-		return
+// SetTimer sets a timer. A timer can set only later ones on its clock, so that they fire in order of time.
+func (c *Call) SetTimer(t Timer) {
+	switch {
+	case t.Clock == c.firing.Clock && t.At <= c.firing.At:
+		c.Fail(fmt.Errorf("SetTimer(%s): a timer can only set timers after its own time", plan.TimeText(t.At)))
+	case c.windows != nil && t.Clock == c.windows.Clock && t.At > c.windows.expiry(c.Window):
+		c.Fail(fmt.Errorf("SetTimer(%s): the timer would never fire, because its window ends at %s; set it for that time at the latest",
+			plan.TimeText(t.At), plan.TimeText(c.windows.expiry(c.Window))))
+	default:
+		c.edit(timerEdit{Timer: t})
 	}
-	c.edit(timerEdit{at: at})
 }
 
 // CancelTimer removes a timer, if it exists.
-func (c *Call) CancelTimer(at int64) { c.edit(timerEdit{at: at, cancels: true}) }
+func (c *Call) CancelTimer(t Timer) { c.edit(timerEdit{Timer: t, cancels: true}) }
+
+// Key returns the encoded key without its window.
+func (c *Call) Key() []byte { return c.Context.Key[c.Window.keyBytes:] }
 
 func (c *Call) edit(e timerEdit) {
 	if c.fatal == nil {
@@ -113,7 +123,7 @@ func (c *Call) Abort(err error) {
 
 // measure refuses the batch if the effects, which cannot spill, have outgrown the memory.
 func (c *Call) measure() {
-	const editBytes, step = 16, 256 << 10
+	const editBytes, step = 24, 256 << 10
 	if size := len(c.value) + len(c.results) + editBytes*len(c.edits); size > c.measured+step {
 		c.measured = size
 		c.Abort(c.Context.Index.Pin(size))
@@ -122,13 +132,13 @@ func (c *Call) measure() {
 
 // Effects returns what the call has done so far, for a determinism check: its encoded results, the timers that it has
 // set (true) or cancelled (false), and its failure.
-func (c *Call) Effects() (results [][]byte, timers map[int64]bool, failure error) {
+func (c *Call) Effects() (results [][]byte, timers map[Timer]bool, failure error) {
 	for r := enc.NewReader(c.results); len(r.Rest()) > 0 && r.Err() == nil; {
 		results = append(results, r.Bytes())
 	}
-	timers = map[int64]bool{}
+	timers = map[Timer]bool{}
 	for _, e := range c.edits {
-		timers[e.at] = !e.cancels
+		timers[e.Timer] = !e.cancels
 	}
 	return results, timers, c.failure
 }

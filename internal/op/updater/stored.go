@@ -14,11 +14,15 @@ import (
 type pending struct {
 	summary
 	queue  []byte // nil unless an updater in time order has written the value
+	second []byte // the saved timers in batch time of an updater with both clocks; nil if there are none
 	timers []byte // a saved opstate.Map
 }
 
-// queueMark precedes the queue. No saved opstate.Map begins with it.
-const queueMark = 1
+// These precede the optional parts of a pending. No saved opstate.Map begins with one.
+const (
+	queueMark  = 1
+	secondMark = 3
+)
 
 // readPending splits a stored value, which is nil if the key has none.
 func readPending(stored []byte) (pending, error) {
@@ -27,10 +31,8 @@ func readPending(stored []byte) (pending, error) {
 	}
 	r := enc.NewReader(stored)
 	p := pending{summary: readSummary(r)}
-	if rest := r.Rest(); len(rest) > 0 && rest[0] == queueMark {
-		r.Byte()
-		p.queue = r.Bytes()
-	}
+	p.queue = readMarked(r, queueMark)
+	p.second = readMarked(r, secondMark)
 	p.timers = r.Rest()
 	if r.Err() != nil {
 		return p, opstate.Corrupt(r.Err())
@@ -38,12 +40,22 @@ func readPending(stored []byte) (pending, error) {
 	return p, nil
 }
 
+// readMarked reads an optional part, or returns nil if it does not begin with the mark.
+func readMarked(r *enc.Reader, mark byte) []byte {
+	if rest := r.Rest(); len(rest) == 0 || rest[0] != mark {
+		return nil
+	}
+	r.Byte()
+	return r.Bytes()
+}
+
 func (p pending) append(dst []byte) []byte {
-	dst = enc.AppendVarint(dst, p.wake)
-	dst = enc.AppendUvarint(dst, uint64(p.count))
-	dst = enc.AppendVarint(dst, p.last)
+	dst = p.summary.append(dst)
 	if p.queue != nil {
 		dst = enc.AppendBytes(append(dst, queueMark), p.queue)
+	}
+	if p.second != nil {
+		dst = enc.AppendBytes(append(dst, secondMark), p.second)
 	}
 	return append(dst, p.timers...)
 }

@@ -6,20 +6,8 @@ import (
 	"github.com/tridentd/tridentd/internal/op/custom"
 	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
-
-// InstallInTimeOrder is like [Install] for an updater that gets records and timers in the order of event time. Its rows
-// are those of [AppendRanked], and the sender rejects late ones.
-func InstallInTimeOrder(e *plan.Exchange, values state.Schema, functions func() Functions) *plan.State {
-	own := Install(e, values, plan.ClockEvent, functions)
-	table := e.OutputState()
-	e.Process().NewOperator = func() plan.Operator {
-		return &timeOrdered{operator: operator{table: table, functions: functions(), call: Call{table: values.Name}, inTimeOrder: true}}
-	}
-	return own
-}
 
 // timeOrdered holds records and timers until the watermark has passed them. Reaching them is not enough, because a
 // record at the watermark is not late, and may have to go first.
@@ -30,7 +18,7 @@ type timeOrdered struct {
 
 // Key implements plan.Operator.
 func (o *timeOrdered) Key(c *plan.KeyContext, _, old []byte, _ [][]byte) (_ []byte, keep bool, _ error) {
-	if err := o.timers.open(c.Index, old); err != nil {
+	if err := o.open(c, old); err != nil {
 		return nil, false, err
 	}
 	o.records.open(c.Index, o.timers.queue)
@@ -38,19 +26,26 @@ func (o *timeOrdered) Key(c *plan.KeyContext, _, old []byte, _ [][]byte) (_ []by
 		o.records.add(change.Row)
 	}
 	o.records.flush()
-	if o.next() < c.Now {
-		o.call.maps.reset()
+	if o.next() < o.horizon() || o.timers.end <= c.Now {
 		if err := o.update(c); err != nil {
 			return nil, false, err
 		}
-		o.call.maps.save(c)
 	}
-	if o.records.count == 0 && o.timers.count == 0 {
+	if o.records.count == 0 && o.timers.count == 0 && o.timers.end == never {
 		return nil, false, nil
 	}
-	wake := opstate.Plus(max(o.next(), c.Now), 1)
-	o.buf = o.timers.saveWith(o.buf[:0], wake, o.records.save())
+	wake := max(min(opstate.Plus(o.next(), 1), o.timers.end), opstate.Plus(c.Now, 1))
+	o.buf = o.timers.saveWith(o.buf[:0], wake, pending{queue: o.records.save()})
 	return o.buf, true, nil
+}
+
+// horizon returns the time before which records and timers are due. No record has the time of its window's end, so a
+// timer at that time need not wait until the watermark has passed it.
+func (o *timeOrdered) horizon() int64 {
+	if o.timers.now == o.timers.end {
+		return opstate.Plus(o.timers.now, 1)
+	}
+	return o.timers.now
 }
 
 // next returns the time of the first record or timer, or never.
@@ -63,8 +58,16 @@ func (o *timeOrdered) update(c *plan.KeyContext) error {
 		return err
 	}
 	o.value = append(o.value[:0], stored...)
-	if err := o.callDue(c); err != nil || bytes.Equal(o.value, stored) {
+	o.call.maps.reset()
+	if err := o.callDue(c); err != nil {
 		return err
+	}
+	o.call.maps.save(c)
+	if o.records.count == 0 && o.hasEnded() {
+		o.clear(c)
+	}
+	if bytes.Equal(o.value, stored) {
+		return nil
 	}
 	return o.write(c)
 }
@@ -81,7 +84,7 @@ func (o *timeOrdered) callDue(c *plan.KeyContext) (err error) {
 	for err == nil {
 		record, timer := o.records.first(), o.timers.first()
 		switch {
-		case min(record, timer) >= c.Now:
+		case min(record, timer) >= o.horizon():
 			return nil
 		case record <= timer:
 			clock = max(clock, record)
@@ -96,7 +99,7 @@ func (o *timeOrdered) callDue(c *plan.KeyContext) (err error) {
 			}
 			clock = max(clock, timer)
 			due, _ := o.timers.pop(timer)
-			err = o.fire(c, timer, Stamp{Time: clock, MayBeLate: due.MayBeLate})
+			err = o.fire(c, Timer{plan.ClockEvent, timer}, Stamp{Time: clock, MayBeLate: due.MayBeLate})
 			firings--
 		}
 	}

@@ -20,6 +20,13 @@
 //	          further one, all with their lengths
 //	sort key  time, origin (see package roworder), number of its arrival
 //
+// An updater with both clocks has its timers in event time there. Between the queue and the map, it stores byte 3 and,
+// with their length, its timers in batch time. They have the layout of a whole value, with opstate.Map number 2. The state
+// with plan.RoleAlarm has a copy of their first three numbers, so that the runtime wakes the key for them.
+//
+// With windows, a key begins with the window's start and end. That end counts as a timer in the three numbers, but has no
+// entry in the map.
+//
 // The maps of a key are rows of part 1 of the index, in the state of the timers. A name is encoded as a key.
 //
 //	entry   row: name, byte 0, the entry's key; value: a row as in a table
@@ -44,26 +51,56 @@ import (
 type Functions interface {
 	// Record handles a record, which is in the encoding of value.Wire.
 	Record(call *Call, record []byte) error
-	// Timer handles the timer that was set for a time.
-	Timer(call *Call, at int64) error
+	// Timer handles a timer.
+	Timer(call *Call, t Timer) error
 }
 
-// Install makes e the exchange of an updater whose values have the given schema. Its deltas are plan.Change values with
-// the rows of [AppendRecord], and its next stage must read rows with [ReadOutput]. It returns the state of the timers;
-// for event time, the caller sets its TimeSources.
-func Install(e *plan.Exchange, values state.Schema, clock plan.Clock, functions func() Functions) *plan.State {
-	table := plan.Table(values.Name, values).OwnState()
+// Timer identifies a timer of a key.
+type Timer struct {
+	Clock plan.Clock
+	At    int64
+}
+
+// Settings describe an updater.
+type Settings struct {
+	// Values is the schema of its table.
+	Values state.Schema
+	// Clock is that of its timers.
+	Clock plan.Clock
+	// Alarm is nil unless it has timers in batch time in addition to those of Clock.
+	Alarm *Alarm
+	// InTimeOrder gives each key its records and timers in the order of event time. It excludes an Alarm.
+	InTimeOrder bool
+	// Windows is nil unless its keys begin with a window. See [AppendWindow].
+	Windows *Windows
+	// Functions is called once for each goroutine.
+	Functions func() Functions
+}
+
+// Install makes e the exchange of an updater. Its deltas are plan.Change values with the rows of [AppendRecordHeader]. In
+// time order they have those of [AppendRanked], and the sender rejects late ones. Its next stage must read rows with
+// [ReadOutput]. It returns the state of the timers; for event time, the caller sets its TimeSources.
+func Install(e *plan.Exchange, s Settings) *plan.State {
+	name := s.Values.Name
+	table := plan.Table(name, s.Values).OwnState()
 	own := &plan.State{
-		Schema: state.Schema{Name: plan.RoleTimers.Of(values.Name), Kind: "opaque", Key: values.Key}, Clock: clock,
+		Schema: state.Schema{Name: plan.RoleTimers.Of(name), Kind: "opaque", Key: s.Values.Key}, Clock: s.Clock,
 		UserTimers: true,
 	}
-	e.Deletable = &plan.Deletable{State: values.Name}
-	e.Kind = &plan.Process{
-		State: own, Output: table, Changes: plan.AsArrived,
-		NewOperator: func() plan.Operator {
-			return &operator{table: table, functions: functions(), call: Call{table: values.Name}}
-		},
+	newOperator := func() plan.Operator {
+		o := operator{settings: &s, table: table, functions: s.Functions(), call: Call{table: name, windows: s.Windows}}
+		o.batchTimers.number = batchTimersMap
+		if s.InTimeOrder {
+			return &timeOrdered{operator: o}
+		}
+		return &o
 	}
+	process := &plan.Process{State: own, Output: table, Changes: plan.AsArrived, NewOperator: newOperator}
+	if s.Alarm != nil {
+		process.Alarm = s.Alarm.Exchange.OwnState()
+	}
+	e.Kind = process
+	e.Deletable = &plan.Deletable{State: name}
 	return own
 }
 
@@ -79,16 +116,18 @@ func errRecordsWait(table string) error {
 }
 
 type operator struct {
-	table       *plan.State
-	functions   Functions
-	inTimeOrder bool // the operator is part of a timeOrdered
-	warned      bool // of a large value
+	summarized
+	settings  *Settings
+	table     *plan.State
+	functions Functions
+	warned    bool // of a large value
 
-	call   Call
-	timers timers
-	value  []byte // the key's value after its last successful call; empty if it has none
-	order  []byte // the Output.Order of the current call
-	buf    []byte
+	call        Call
+	timers      timers // those of Settings.Clock
+	batchTimers timers // those of Settings.Alarm
+	value       []byte // the key's value after its last successful call; empty if it has none
+	order       []byte // the Output.Order of the current call
+	buf, delta  []byte
 }
 
 // Key implements plan.Operator.
@@ -99,13 +138,16 @@ func (o *operator) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byt
 	}
 	o.value = append(o.value[:0], stored...)
 	o.call.maps.reset()
-	if err := o.timers.open(c.Index, old); err != nil {
+	if err := o.open(c, old); err != nil {
 		return nil, false, err
 	}
 	if o.timers.queue != nil && readQueueHeader(enc.NewReader(o.timers.queue)).count > 0 {
 		return nil, false, errRecordsWait(o.table.Schema.Name)
 	}
 	for change := range c.Changes.All() {
+		if len(change.Row) == 0 { // see plan.Process.Alarm
+			continue
+		}
 		if err := o.process(c, change.Row); err != nil {
 			return nil, false, err
 		}
@@ -114,13 +156,37 @@ func (o *operator) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byt
 		return nil, false, err
 	}
 	o.call.maps.save(c)
+	if o.hasEnded() {
+		o.clear(c)
+	}
 	if !bytes.Equal(o.value, stored) {
 		if err := o.write(c); err != nil {
 			return nil, false, err
 		}
 	}
-	o.buf = o.timers.save(o.buf[:0], c.Now)
-	return o.buf, len(o.buf) > 0, nil
+	second, err := o.saveBatchTimers(c)
+	o.buf = o.timers.save(o.buf[:0], second)
+	return o.buf, len(o.buf) > 0, err
+}
+
+// open loads the timers and the window of the current key.
+func (o *operator) open(c *plan.KeyContext, old []byte) error {
+	if err := o.timers.open(c.Index, old); err != nil {
+		return err
+	}
+	o.timers.now = c.Now
+	if err := o.openBatchTimers(c); err != nil {
+		return err
+	}
+	return o.openWindow(c)
+}
+
+// timersOf returns the key's timers on a clock.
+func (o *operator) timersOf(clock plan.Clock) *timers {
+	if clock == o.settings.Clock {
+		return &o.timers
+	}
+	return &o.batchTimers
 }
 
 // process calls the function for a record.
@@ -141,15 +207,20 @@ func (o *operator) process(c *plan.KeyContext, row []byte) error {
 	return o.apply(c, r.Stamp)
 }
 
-// fireDue fires the key's due timers in order of time.
+// fireDue fires the key's due timers: those of each clock in order of time, and those in event time first.
 func (o *operator) fireDue(c *plan.KeyContext) error {
 	o.order = o.order[:0]
-	for range o.timers.count + maxCatchUp {
+	for range o.timers.count + o.batchTimers.count + maxCatchUp {
+		clock := o.settings.Clock
 		due, ok := o.timers.pop(c.Now)
+		if !ok && o.batchTimers.count > 0 {
+			clock = plan.ClockBatch
+			due, ok = o.batchTimers.pop(o.batchTimers.now)
+		}
 		if !ok {
 			break
 		}
-		if err := o.fire(c, due.Time, due); err != nil {
+		if err := o.fire(c, Timer{clock, due.Time}, due); err != nil {
 			return err
 		}
 	}
@@ -157,7 +228,7 @@ func (o *operator) fireDue(c *plan.KeyContext) error {
 }
 
 // fire calls the function for a timer. The timer has been removed already, so one that fails is rejected only once.
-func (o *operator) fire(c *plan.KeyContext, timer int64, stamp Stamp) error {
+func (o *operator) fire(c *plan.KeyContext, timer Timer, stamp Stamp) error {
 	c.Meter.Examine(1)
 	o.call.begin(c, o.value, stamp.Time)
 	o.call.firing = timer
@@ -166,7 +237,7 @@ func (o *operator) fire(c *plan.KeyContext, timer int64, stamp Stamp) error {
 	case o.call.fatal != nil:
 		return o.call.fatal
 	case o.call.failure != nil:
-		at := plan.TimeText(timer)
+		at := plan.TimeText(timer.At)
 		row := plan.Rejected{Step: o.table.Schema.Name, Value: fmt.Appendf(nil, `{"timer":%q}`, at)}
 		return custom.Reject(c, row, fmt.Errorf("timer at %s: %w", at, o.call.failure))
 	}
@@ -178,15 +249,17 @@ func (o *operator) apply(c *plan.KeyContext, cause Stamp) error {
 	o.value = append(o.value[:0], o.call.value...)
 	for _, edit := range o.call.edits {
 		c.Meter.Tick()
+		timers := o.timersOf(edit.Clock)
 		if edit.cancels {
-			o.timers.cancel(edit.at)
+			timers.cancel(edit.At)
 			continue
 		}
 		// The windows downstream are still open for a timer in the future, and for one that follows a punctual cause.
 		// In time order, the results of a timer are never earlier than its cause.
-		punctual := o.inTimeOrder || edit.at > c.Now || !cause.MayBeLate && edit.at >= cause.Time
-		o.timers.set(Stamp{Time: edit.at, MayBeLate: !punctual})
+		punctual := o.settings.InTimeOrder || edit.At > c.Now || !cause.MayBeLate && edit.At >= cause.Time
+		timers.set(Stamp{Time: edit.At, MayBeLate: !punctual})
 	}
+	cause = o.withinWindow(cause)
 	for results := enc.NewReader(o.call.results); len(results.Rest()) > 0; {
 		o.buf = Output{IsResult: true, Stamp: cause, Order: o.order, Value: results.Bytes()}.append(o.buf[:0])
 		if err := c.Emit(o.buf); err != nil {
@@ -230,26 +303,6 @@ func (o *operator) warnIfLarge(c *plan.KeyContext) {
 	})
 }
 
-// Wake implements plan.Operator.
-func (*operator) Wake(val []byte) int64 { return enc.NewReader(val).Varint() }
-
-// Holds implements plan.Holding. An updater without a timer handler follows no source, so nothing waits in it.
-func (o *operator) Holds(own *plan.State) (plan.Holder, bool) {
-	h := own.ClockHolder(o.WaitsWith())
-	h.IsSensitive = true
-	return h, own.Clock == plan.ClockEvent || len(own.AwaitedSources) > 0
-}
-
-// WaitsWith implements plan.Waiting.
-func (*operator) WaitsWith() string { return "timer" }
-
-// Waits implements plan.Waiting.
-func (*operator) Waits(val []byte) (count, until int64, err error) {
-	r := enc.NewReader(val)
-	s := readSummary(r)
-	return s.count, max(s.last, s.wake), r.Err()
-}
-
 // SetsTimers implements plan.Pageable.
 func (*operator) SetsTimers() bool { return true }
 
@@ -257,9 +310,17 @@ func (*operator) SetsTimers() bool { return true }
 func (*operator) Nesting() {}
 
 // Grows implements plan.Growing.
-func (*operator) Grows(bool) string { return "grows unless its functions delete values" }
+func (o *operator) Grows(bool) string {
+	if o.settings.Windows != nil {
+		return ""
+	}
+	return "grows unless its functions delete values"
+}
 
 // DescribeRetention implements plan.RetentionDescriber.
-func (*operator) DescribeRetention() (waiting, output string) {
+func (o *operator) DescribeRetention() (waiting, output string) {
+	if o.settings.Windows != nil {
+		return "each timer until it fires or is cancelled", "each value until its window ends"
+	}
 	return "each timer until it fires or is cancelled", "each value until the updater deletes it"
 }

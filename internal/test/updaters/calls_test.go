@@ -36,9 +36,15 @@ func TestInvalidDeclarations(t *testing.T) {
 	}
 	for text, declare := range map[string]func(*engine.Pipeline, group){
 		"has no event time": func(_ *engine.Pipeline, g group) { engine.UpdateByKey(g, "x", obey, onTimer) },
-		"2 timer handlers":  func(_ *engine.Pipeline, g group) { engine.UpdateByKey(g, "x", obey, onTimer, onTimer) },
+		"the same clock":    func(_ *engine.Pipeline, g group) { engine.UpdateByKey(g, "x", obey, onTimer, onTimer) },
 		"a function is nil": func(_ *engine.Pipeline, g group) { engine.UpdateByKey(g, "x", obey, handler{}) },
-		"has windows": func(p *engine.Pipeline, _ group) {
+		"sessions or count windows": func(p *engine.Pipeline, _ group) {
+			table(engine.GroupByWindow(commands(p), window.Session(time.Minute), keyOf, ""))
+		},
+		"end with their windows": func(p *engine.Pipeline, _ group) {
+			table(engine.GroupByWindow(commands(p), window.Tumbling(time.Minute), keyOf, "", engine.Retention(time.Hour)))
+		},
+		"a value for each window and key": func(p *engine.Pipeline, _ group) {
 			engine.FromTable(table(engine.GroupByWindow(commands(p), window.Tumbling(time.Minute), keyOf, "")))
 		},
 		"can't be kept": func(_ *engine.Pipeline, g group) {
