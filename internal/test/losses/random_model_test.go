@@ -21,41 +21,45 @@ func compareRecords(a, b record) int {
 	return cmp.Or(a.k-b.k, a.at-b.at, a.g-b.g, a.v-b.v, a.n-b.n)
 }
 
-// batch has the rows of a round. No later row is before its watermark.
-type batch struct {
+// delivery has the rows of a round. No later row is before its watermark.
+type delivery struct {
 	rows      []record
 	watermark int
+	// span is the size of the windows whose starts are the times of the rows, or 0.
+	span int
 }
 
 // round is the input of one run. Its payments have the watermark of its orders.
 type round struct {
-	orders   batch
+	orders   delivery
 	payments []record
 }
 
 // prepayment is the time by which a payment may precede its order.
 const prepayment = 10
 
-func fee(region, column int) int { return 1 + region + 2*column }
+func fee(customer, column int) int { return 1 + customer%3 + 2*column }
 
 // stage is the state of an operator. Copies share their slices, so those are never modified.
 type stage struct {
-	waiting []record // the rows whose results are still to come
-	done    []record // all other rows
-	output  []batch  // of each round
+	waiting []record   // the rows whose results are still to come
+	done    []record   // all other rows
+	output  []delivery // of each round
 }
 
 // advance applies an operator to its input in the last of some rounds.
-func (s stage) advance(o operator, in batch, rounds []round) stage {
+func (s stage) advance(o operator, in delivery, rounds []round) stage {
 	rows := slices.Concat(s.waiting, in.rows)
-	out := batch{watermark: in.watermark}
+	out := delivery{watermark: in.watermark, span: in.span}
 	s.done = slices.Clip(s.done)
 	s.waiting = nil
 	switch o.kind {
 	case join:
 		out = s.join(o, rows, len(in.rows), in.watermark, rounds)
-	case window, session, windowRanking:
-		out = s.closeGroups(o, rows, in.watermark)
+	case tumble, session, windowRanking:
+		// Waits add up, except that a window closes together with the last of the windows that fill it.
+		isFilled := in.span > 0 && o.minutes%in.span == 0
+		out = s.closeGroups(o, rows, in.watermark+either(isFilled, in.span-1, 0))
 	case over:
 		slices.SortFunc(rows, compareRecords)
 		fallthrough
@@ -84,7 +88,7 @@ func (s *stage) resultOf(o operator, r record) (_ record, passes bool) {
 	case filter:
 		return r, r.v%4 != o.n
 	case lookup:
-		r.v += fee(r.g, o.n)
+		r.v += fee(r.k, o.n)
 	case over:
 		preceding := o.n
 		for _, other := range slices.Backward(s.done) {
@@ -99,8 +103,8 @@ func (s *stage) resultOf(o operator, r record) (_ record, passes bool) {
 }
 
 // join matches rows with payments. The last rows are new, and the others have seen the payments of earlier rounds.
-func (s *stage) join(o operator, rows []record, newRows, watermark int, rounds []round) batch {
-	out := batch{watermark: watermark - o.minutes}
+func (s *stage) join(o operator, rows []record, newRows, watermark int, rounds []round) delivery {
+	out := delivery{watermark: watermark - o.minutes}
 	for i, r := range rows {
 		unseen := either(i < len(rows)-newRows, rounds[len(rounds)-1:], rounds)
 		for _, round := range unseen {
@@ -124,7 +128,7 @@ func (s *stage) join(o operator, rows []record, newRows, watermark int, rounds [
 }
 
 // closeGroups emits the results of the windows or sessions that a watermark closes.
-func (s *stage) closeGroups(o operator, rows []record, watermark int) batch {
+func (s *stage) closeGroups(o operator, rows []record, watermark int) delivery {
 	type group struct {
 		key  record
 		end  int
@@ -142,7 +146,7 @@ func (s *stage) closeGroups(o operator, rows []record, watermark int) batch {
 		groups[i].end = key.at + o.minutes
 		groups[i].rows = append(groups[i].rows, r)
 	}
-	out := batch{watermark: watermark / o.minutes * o.minutes}
+	out := delivery{watermark: watermark - o.minutes + 1, span: o.minutes}
 	for _, g := range groups {
 		if g.end > watermark {
 			s.waiting = append(s.waiting, g.rows...)
@@ -332,6 +336,6 @@ func (h history) equals(other history) bool {
 }
 
 func (s stage) equals(other stage) bool {
-	sameRows := func(a, b batch) bool { return slices.Equal(a.rows, b.rows) }
+	sameRows := func(a, b delivery) bool { return slices.Equal(a.rows, b.rows) }
 	return slices.Equal(s.waiting, other.waiting) && slices.Equal(s.done, other.done) && slices.EqualFunc(s.output, other.output, sameRows)
 }

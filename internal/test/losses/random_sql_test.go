@@ -15,8 +15,9 @@ func (d design) sql() string {
 		numberTypes[d.idType], numberTypes[d.keyType], numberTypes[d.valueType], options,
 		either(d.dedup.kind == dedup, ", dedup.by = '"+d.dedup.key("id")+"'", ""))
 	line("CREATE TABLE payments (k %s, v int, at timestamptz) WITH (%s, paths = 'payments-*.jsonl')", numberTypes[d.keyType], options)
-	line("CREATE TABLE regions (g int PRIMARY KEY, fee0 int%s) "+
-		"WITH (connector = 'file', format = 'json', paths = 'regions-*.jsonl', load = 'first')", either(d.readsSecondFee(), ", fee1 int", ""))
+	line("CREATE TABLE fees (k %s PRIMARY KEY, fee0 int%s) "+
+		"WITH (connector = 'file', format = 'json', paths = 'fees-*.jsonl', load = 'first')",
+		numberTypes[d.keyType], either(d.readsSecondFee(), ", fee1 int", ""))
 	line("CREATE MATERIALIZED VIEW paid AS SELECT k, sum(v) AS v, max(at) AS at FROM payments GROUP BY k")
 	for _, r := range d.recipients() {
 		query := d.query(r)
@@ -76,11 +77,11 @@ func (o operator) sql(query string) string {
 	case filter:
 		return fmt.Sprintf("SELECT * %s WHERE v %% 4 <> %d", from, o.n)
 	case lookup:
-		return fmt.Sprintf("SELECT k, s.g, v + fee%d AS v, at %s JOIN regions FOR SYSTEM_TIME AS OF proctime() r ON r.g = s.g", o.n, from)
+		return fmt.Sprintf("SELECT s.k, g, v + fee%d AS v, at %s JOIN fees FOR SYSTEM_TIME AS OF proctime() f ON f.k = s.k", o.n, from)
 	case join:
 		return fmt.Sprintf("SELECT s.k, g, s.v + coalesce(p.v, 0) AS v, s.at %s %s payments p "+
 			"ON p.k = s.k AND p.at BETWEEN s.at - interval '%d minutes' AND s.at + %s", from, either(o.isLeft, "LEFT JOIN", "JOIN"), prepayment, span)
-	case window:
+	case tumble:
 		return fmt.Sprintf("%swindow_start AS at %s, tumble(at, %s) GROUP BY %s, window_start", sums, from, span, key)
 	case session:
 		return fmt.Sprintf("%[1]ssince AS at FROM (SELECT *, session_start(at, %[3]s) OVER (PARTITION BY %[4]s) AS since %[2]s) s GROUP BY %[4]s, since",

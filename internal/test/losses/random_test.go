@@ -70,9 +70,6 @@ func newTrial(t *testing.T, r *rand.Rand, first design) *trial {
 	for _, r := range first.recipients() {
 		tr.expected[r] = newExpectation(first.courseOf(r))
 	}
-	for g := range regions {
-		tr.send("regions", fmt.Sprintf(`{"g":%d,"fee0":%d,"fee1":%d}`, g, fee(g, 0), fee(g, 1)))
-	}
 	tr.sendRound()
 	tr.standing = tr.runRound(tr.standing)
 	return tr
@@ -92,11 +89,13 @@ var firstMinute = time.Date(2024, 1, 1, 0, 0, 0, 0, time.UTC)
 // sendRound draws a round, and writes it to the files.
 func (tr *trial) sendRound() {
 	start := len(tr.rounds) * roundMinutes
-	next := round{orders: batch{watermark: start + roundMinutes}}
+	next := round{orders: delivery{watermark: start + roundMinutes}}
 	for k := 1; k <= (len(tr.rounds)+1)*newCustomers; k++ {
 		times := []int{start + roundMinutes - busyMinutes}
 		if k <= len(tr.rounds)*newCustomers { // a new one begins after all windows that an edit may leave incomplete
 			times = append(times, start)
+		} else {
+			tr.send("fees", fmt.Sprintf(`{"k":%d,"fee0":%d,"fee1":%d}`, k, fee(k, 0), fee(k, 1)))
 		}
 		for _, since := range times {
 			for i, minute := range tr.rand.Perm(busyMinutes)[:8] {

@@ -34,7 +34,7 @@ const (
 	filter
 	lookup
 	join
-	window
+	tumble
 	session
 	over
 	windowRanking
@@ -45,8 +45,8 @@ var stepKinds = [...][]operatorKind{
 	{absent, filter},
 	{absent, absent, absent, lookup},
 	{absent, absent, join},
-	{absent, absent, absent, absent, join, window, window, over},
-	{absent, absent, window, session, over, windowRanking},
+	{absent, absent, absent, absent, join, tumble, tumble, over},
+	{absent, absent, tumble, session, over, windowRanking},
 	{absent, absent, filter},
 }
 
@@ -87,7 +87,7 @@ func drawOperator(r *rand.Rand, kinds ...operatorKind) operator {
 	case join:
 		o.minutes = oneOf(r, 20, 40)
 		o.isLeft = !oneIn(r, 3)
-	case window, session:
+	case tumble, session:
 		o.minutes = oneOf(r, 30, 60)
 		o.byRegion = oneIn(r, 2)
 	case over:
@@ -167,7 +167,7 @@ func drawVersions(r *rand.Rand, edits int) []design {
 		for range oneOf(r, 0, 1, 1, 1, 2, 2, 3) {
 			is = is.edited(r)
 		}
-		if is != was && is.isValid() {
+		if is.isValid() && is.sql() != was.sql() {
 			versions = append(versions, is)
 		}
 	}
