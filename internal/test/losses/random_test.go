@@ -52,6 +52,8 @@ type trial struct {
 	design design
 	rounds []round
 	standing
+	// losesCount has the recipients whose count the present edit removes.
+	losesCount map[recipient]bool
 }
 
 // standing has what is expected of each recipient.
@@ -136,9 +138,11 @@ func (tr *trial) edit(is design) {
 	tr.t.Logf("\n%s", diff.Diff("was", []byte(tr.text), "is", []byte(is.sql())))
 	tr.design = is
 	tr.text = is.sql()
+	tr.losesCount = map[recipient]bool{}
 	for _, r := range is.recipients() {
 		c := is.courseOf(r)
 		if e, existed := tr.expected[r]; existed {
+			tr.losesCount[r] = e.course.counts() && !c.counts()
 			tr.expected[r] = e.edited(c, tr.rounds)
 		} else {
 			tr.expected[r] = expectation{c, []history{history{}.filled(c, 0, tr.rounds)}}
@@ -178,18 +182,20 @@ func (tr *trial) commands(args ...string) []changeplan.Offer {
 	return r.Offers
 }
 
-// statesLoss reports whether a plan says that a recipient loses more than a column that the edit removes.
-func statesLoss(p *changeplan.Plan, r recipient) bool {
-	return slices.ContainsFunc(p.Losses, func(l changeplan.Loss) bool { return l.Name == r.String() && l.What != changeplan.Values })
+// statesLoss reports whether a plan says that a recipient loses more than a count that the edit removes.
+func (tr *trial) statesLoss(p *changeplan.Plan, r recipient) bool {
+	return slices.ContainsFunc(p.Losses, func(l changeplan.Loss) bool {
+		return l.Name == r.String() && (l.What != changeplan.Values || !tr.losesCount[r])
+	})
 }
 
 // promisesMore reports whether a command keeps all that another one keeps, and more.
 func (tr *trial) promisesMore(a, b changeplan.Offer) (more bool) {
 	for _, r := range tr.design.recipients() {
-		if statesLoss(a.Plan, r) && !statesLoss(b.Plan, r) {
+		if tr.statesLoss(a.Plan, r) && !tr.statesLoss(b.Plan, r) {
 			return false
 		}
-		more = more || statesLoss(b.Plan, r) && !statesLoss(a.Plan, r)
+		more = more || tr.statesLoss(b.Plan, r) && !tr.statesLoss(a.Plan, r)
 	}
 	return more
 }
@@ -199,13 +205,13 @@ func (tr *trial) promisesMore(a, b changeplan.Offer) (more bool) {
 func (tr *trial) checkFirst(first changeplan.Offer, others []changeplan.Offer) {
 	rivals := map[int][]changeplan.Offer{}
 	for _, r := range tr.design.recipients() {
-		if !statesLoss(first.Plan, r) {
+		if !tr.statesLoss(first.Plan, r) {
 			continue
 		}
 		if rivals[r.chain] == nil {
 			rivals[r.chain] = slices.Concat(others, tr.commands(tr.givingUpAllBut(r.chain)...))
 		}
-		if i := slices.IndexFunc(rivals[r.chain], func(o changeplan.Offer) bool { return !statesLoss(o.Plan, r) }); i >= 0 {
+		if i := slices.IndexFunc(rivals[r.chain], func(o changeplan.Offer) bool { return !tr.statesLoss(o.Plan, r) }); i >= 0 {
 			rival := rivals[r.chain][i]
 			tr.t.Errorf("the first command %q loses %s, which %q keeps", first.Args, r, rival.Args)
 			tr.restoring(func() { tr.follow(rival) })
@@ -234,7 +240,7 @@ func (tr *trial) follow(o changeplan.Offer) standing {
 	}
 	excused := maps.Clone(tr.excused)
 	for _, r := range tr.design.recipients() {
-		if statesLoss(&applied.Plan, r) {
+		if tr.statesLoss(&applied.Plan, r) {
 			excused[r] = (len(tr.rounds) - 1) * newCustomers
 		}
 	}

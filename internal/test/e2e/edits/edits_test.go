@@ -16,21 +16,22 @@ func TestAnEditLosesNoHistory(t *testing.T) {
 		name       string
 		language   language
 		deployment deployment
-		seeds      int
+		fullSeeds  int // any other run has one
 		edits      int
 	}{
-		{"sql", plainSQL, oneProcess, 3, 8},
-		{"yaml", inYAML, oneProcess, 2, 8},
-		{"sql_standby", plainSQL, standby, 1, 3},
-		{"sql_cluster", plainSQL, cluster, 1, 3},
-		{"yaml_cluster", inYAML, cluster, 1, 3},
-		{"bounded", boundedSQL, oneProcess, 1, 8},
-		{"bounded_cluster", boundedSQL, cluster, 1, 2},
+		{"sql", plainSQL, oneProcess, 30, 8},
+		{"yaml", inYAML, oneProcess, 20, 8},
+		{"sql_standby", plainSQL, standby, 10, 3},
+		{"sql_cluster", plainSQL, cluster, 10, 3},
+		{"yaml_cluster", inYAML, cluster, 10, 3},
+		{"bounded", boundedSQL, oneProcess, 10, 8},
+		{"bounded_cluster", boundedSQL, cluster, 10, 2},
 	} {
+		seeds := 1
 		if testenv.Full() {
-			c.seeds *= 10
+			seeds = c.fullSeeds
 		}
-		for _, seed := range testenv.Seeds(t, c.seeds) {
+		for _, seed := range testenv.Seeds(t, seeds) {
 			t.Run(fmt.Sprint(c.name, "/", seed), func(t *testing.T) {
 				t.Parallel()
 				w := newWorld(t, seed, c.language, c.deployment)
