@@ -90,7 +90,7 @@ func (c *Change) noteStoredInput(is *plan.Definition) {
 		}
 		isGone := func(producer string) bool {
 			results := operators[producer].Results
-			isInView := slices.ContainsFunc(x.Views[producer], func(view string) bool { return c.reads(s.Query, view) })
+			isInView := slices.ContainsFunc(x.Views[producer], func(view string) bool { return c.readsWhole(s.Query, view) })
 			hasWindows := results == plan.RetainedWindows && (slices.Contains(whole, producer) || c.needsOnlyRetained(is, x, whole))
 			return !isInView && results != plan.AllResults && !hasWindows
 		}
@@ -99,9 +99,9 @@ func (c *Change) noteStoredInput(is *plan.Definition) {
 	}
 }
 
-// reads reports whether a query of the pipeline reads a view.
-func (c *Change) reads(query, view string) bool {
-	return slices.ContainsFunc(c.Plan.QueryHistory, func(h plan.QueryHistory) bool {
+// readsWhole reports whether a query reads a stored view that lacks no input. Any other may have less history than the query.
+func (c *Change) readsWhole(query, view string) bool {
+	return c.Was.State(view) != nil && c.Was.Marks[view].Kind != plan.Partial && slices.ContainsFunc(c.Plan.QueryHistory, func(h plan.QueryHistory) bool {
 		return h.Name == query && slices.Contains(h.Views, view)
 	})
 }
