@@ -299,7 +299,7 @@ func (h history) rows(c course) []record {
 }
 
 // expectation has the histories that a recipient may have. They go on while a view is not in the pipeline, because it
-// must not lack that input when it returns.
+// must not lack that input when it is added or returns.
 type expectation struct {
 	course    course
 	histories []history

@@ -33,7 +33,7 @@ func TestRandomChains(t *testing.T) {
 			t.Parallel()
 			r := rand.New(rand.NewPCG(seed, 0))
 			versions := drawVersions(r, 2)
-			tr := newTrial(t, r, versions[0])
+			tr := newTrial(t, r, versions)
 			tr.expireIf(!oneIn(r, 6))
 			tr.sendRound()
 			tr.standing = tr.runRound(tr.standing)
@@ -54,6 +54,8 @@ type trial struct {
 	standing
 	// losesCount has the recipients whose count the present edit removes.
 	losesCount map[recipient]bool
+	// addsFee says that the present edit adds a column to the table fees.
+	addsFee bool
 }
 
 // standing has what is expected of each recipient.
@@ -64,13 +66,19 @@ type standing struct {
 }
 
 // newTrial runs the first round.
-func newTrial(t *testing.T, r *rand.Rand, first design) *trial {
+func newTrial(t *testing.T, r *rand.Rand, versions []design) *trial {
+	first := versions[0]
 	tr := &trial{project: newProject(t, "shop.sql", first.sql()), rand: r, design: first}
 	t.Log("\n" + tr.text)
 	tr.expected = map[recipient]expectation{}
 	tr.excused = map[recipient]int{}
-	for _, r := range first.recipients() {
-		tr.expected[r] = newExpectation(first.courseOf(r))
+	for _, version := range versions {
+		for _, r := range version.recipients() {
+			tr.expected[r] = newExpectation(first.courseOf(r))
+		}
+	}
+	for k := range (len(versions)+1)*newCustomers + 1 { // a row that came later might be looked up before it is read
+		tr.send("fees", fmt.Sprintf(`{"k":%d,"fee0":%d,"fee1":%d}`, k, fee(k, 0), fee(k, 1)))
 	}
 	tr.sendRound()
 	tr.standing = tr.runRound(tr.standing)
@@ -96,8 +104,6 @@ func (tr *trial) sendRound() {
 		times := []int{start + roundMinutes - busyMinutes}
 		if k <= len(tr.rounds)*newCustomers { // a new one begins after all windows that an edit may leave incomplete
 			times = append(times, start)
-		} else {
-			tr.send("fees", fmt.Sprintf(`{"k":%d,"fee0":%d,"fee1":%d}`, k, fee(k, 0), fee(k, 1)))
 		}
 		for _, since := range times {
 			for i, minute := range tr.rand.Perm(busyMinutes)[:8] {
@@ -136,26 +142,22 @@ func (tr *trial) expireIf(expires bool) {
 // that lose more than an earlier one.
 func (tr *trial) edit(is design) {
 	tr.t.Logf("\n%s", diff.Diff("was", []byte(tr.text), "is", []byte(is.sql())))
+	tr.addsFee = is.readsSecondFee() && !tr.design.readsSecondFee()
 	tr.design = is
 	tr.text = is.sql()
 	tr.losesCount = map[recipient]bool{}
-	for _, r := range is.recipients() {
+	for r, e := range tr.expected {
 		c := is.courseOf(r)
-		if e, existed := tr.expected[r]; existed {
-			tr.losesCount[r] = e.course.counts() && !c.counts()
-			tr.expected[r] = e.edited(c, tr.rounds)
-		} else {
-			tr.expected[r] = expectation{c, []history{history{}.filled(c, 0, tr.rounds)}}
-		}
+		tr.losesCount[r] = e.course.counts() && !c.counts()
+		tr.expected[r] = e.edited(c, tr.rounds)
 	}
 	tr.sendRound()
 
 	offers := tr.commands()
-	for _, o := range tr.commands("--accept") {
-		if !slices.ContainsFunc(offers, func(other changeplan.Offer) bool { return slices.Equal(o.Args, other.Args) }) {
-			offers = append(offers, o)
-		}
+	if oneIn(tr.rand, 2) {
+		offers = append(offers, tr.commands("--accept")...)
 	}
+	offers = tr.worthFollowing(offers)
 	tr.checkFirst(offers[0], offers[1:])
 	chosen := either(oneIn(tr.rand, 3), tr.rand.IntN(len(offers)), 0)
 	for i, o := range offers {
@@ -187,6 +189,20 @@ func (tr *trial) statesLoss(p *changeplan.Plan, r recipient) bool {
 	return slices.ContainsFunc(p.Losses, func(l changeplan.Loss) bool {
 		return l.Name == r.String() && (l.What != changeplan.Values || !tr.losesCount[r])
 	})
+}
+
+// worthFollowing leaves out repeated commands. It also leaves out those that ask for a new column to be null, except the
+// first command, which must not do so.
+func (tr *trial) worthFollowing(offers []changeplan.Offer) []changeplan.Offer {
+	some := slices.Clip(offers[:1])
+	for _, o := range offers[1:] {
+		isRepeated := slices.ContainsFunc(some, func(other changeplan.Offer) bool { return slices.Equal(o.Args, other.Args) })
+		leavesNull := tr.addsFee && !slices.Contains(o.Args, "fees")
+		if !isRepeated && !leavesNull {
+			some = append(some, o)
+		}
+	}
+	return some
 }
 
 // promisesMore reports whether a command keeps all that another one keeps, and more.
@@ -222,6 +238,9 @@ func (tr *trial) checkFirst(first changeplan.Offer, others []changeplan.Offer) {
 
 func (tr *trial) givingUpAllBut(chain int) []string {
 	args := []string{"--accept"}
+	if tr.addsFee {
+		args = append(args, "--rebuild", "fees")
+	}
 	for _, r := range tr.design.recipients() {
 		if r.chain != chain {
 			args = append(args, "--start-empty", r.String())
