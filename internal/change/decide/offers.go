@@ -95,7 +95,7 @@ func (a *adviser) choose() {
 	}
 }
 
-// improve returns the decision that try makes for those of some names that then have no loss, and add none to base.
+// improve returns the decision that try makes for those of some names that then have no loss, and need no decision for another.
 func improve(base *Decision, names []string, try func(names []string) *Decision) *Decision {
 	for len(names) > 0 {
 		d := try(names)
@@ -104,7 +104,7 @@ func improve(base *Decision, names []string, try func(names []string) *Decision)
 		}
 		var losers []string
 		for _, l := range d.Plan.Losses {
-			isSame := func(o changeplan.Loss) bool { return o.Subject == l.Subject && o.What == l.What && o.Needs == l.Needs }
+			isSame := func(o changeplan.Loss) bool { return o.Subject == l.Subject && o.Needs == l.Needs }
 			if slices.Contains(names, l.Name) || !slices.ContainsFunc(base.Plan.Losses, isSame) {
 				losers = append(losers, l.Name)
 			}

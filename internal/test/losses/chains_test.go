@@ -23,3 +23,20 @@ func TestATotalIsNotFilledFromAViewWithLessHistory(t *testing.T) {
 	p.run()
 	p.expect("the view", p.rows("TABLE total"), "a,528")
 }
+
+func TestASinkThatLosesInAnyCaseDoesNotPreventAnExactFill(t *testing.T) {
+	t.Parallel()
+	const unpaid = "SELECT o.id FROM orders o LEFT JOIN payments p ON p.id = o.id AND p.at BETWEEN o.at AND o.at + interval '1 hour'"
+	p := newProject(t, "shop.sql", deduplicated()+stream("payments")+totalRevenue+
+		"CREATE MATERIALIZED VIEW unpaid AS "+unpaid+";\n"+sink("SELECT * FROM unpaid"))
+	p.send("orders", event(1, 500, "01:00"))
+	p.send("payments", event(2, 20, "01:10"))
+	p.run()
+	p.edit("dedup.by = 'id'", "dedup.by = 'id, customer'")
+	first := p.migrate(exitRefused, "--dry-run").Offers[0]
+	for _, l := range first.Losses {
+		if l.Name != "out" {
+			t.Errorf("the first command %q has the loss: %s", first.Args, l)
+		}
+	}
+}
