@@ -258,9 +258,13 @@ func (tr *trial) follow(o changeplan.Offer) standing {
 		tr.t.Errorf("it was offered with the losses %v", o.Losses)
 	}
 	excused := maps.Clone(tr.excused)
-	for _, r := range tr.design.recipients() {
-		if tr.statesLoss(&applied.Plan, r) {
-			excused[r] = (len(tr.rounds) - 1) * newCustomers
+	for _, loser := range tr.design.recipients() {
+		for r := range tr.expected {
+			// A view that is added later can be computed from the stored rows of its chain, with the loss that those have.
+			isAffected := r == loser || r.chain == loser.chain && !tr.design.has(r)
+			if isAffected && tr.statesLoss(&applied.Plan, loser) {
+				excused[r] = (len(tr.rounds) - 1) * newCustomers
+			}
 		}
 	}
 	return tr.runRound(standing{tr.expected, excused})
