@@ -28,7 +28,11 @@ import (
 // and the next edit is checked with the later ones.
 func TestRandomChains(t *testing.T) {
 	t.Parallel()
-	for _, seed := range testenv.Seeds(t, either(testenv.Full(), 300, 8)) {
+	seeds := []uint64{1, 2, 3, 4, 5, 6} // an ordinary run always has the same ones
+	if testenv.Full() || os.Getenv(testenv.SeedsVar) != "" {
+		seeds = testenv.Seeds(t, 300)
+	}
+	for _, seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			r := rand.New(rand.NewPCG(seed, 0))
