@@ -32,9 +32,13 @@ export function isInternal({ name, kind }: StateSchema, { relations, operators }
 
 const columnNames = (columns: Columns): string => (columns ?? []).map((c) => c.name).join(", ");
 
+/** The nanoseconds that the size and the slide of calendar windows count for each month. */
+const MONTH = 31 * 86_400e9;
+
 function windowText({ window }: StateSchema): string | undefined {
   if (!window) return undefined;
-  return `${duration(window.size / 1e9)} windows${window.slide ? ` every ${duration(window.slide / 1e9)}` : ""}`;
+  const length = (nanos: number): string => (window.calendar ? `${nanos / MONTH} mo` : duration(nanos / 1e9));
+  return `${length(window.size)} windows${window.slide ? ` every ${length(window.slide)}` : ""}`;
 }
 
 export function States({ route: { path, params }, status, catalog }: ViewProps) {
