@@ -44,11 +44,14 @@ func (p *parent) vary(in *scripted.Input, fingerprint uint64) (difference string
 	if err := writeJSON(dir, inputFile, sentOf(in)); err != nil {
 		return "", err
 	}
+	isRecorded := len(in.Batches) > 0 && in.Batches[0].Chain != 0 // the run that differs may be the first, which has recorded
+	if fingerprint != 0 || isRecorded {
+		if r, err := p.start(job{ChecksFirstRun: true}); r.Difference != "" || err != nil {
+			return r.Difference, err
+		}
+	}
 	if fingerprint == 0 {
 		r, err := p.start(job{Varies: true, IsUnstable: true})
-		return r.Difference, err
-	}
-	if r, err := p.start(job{ChecksFirstRun: true}); r.Difference != "" || err != nil {
 		return r.Difference, err
 	}
 	varied, err := p.start(job{Varies: true, Priming: lastLeads})
