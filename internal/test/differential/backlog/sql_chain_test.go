@@ -5,6 +5,7 @@ package backlog
 import (
 	"fmt"
 	"strings"
+	"time"
 )
 
 // sqlChain is a generated chain of views with its input. Each view has the columns k, v and at, and is written twice:
@@ -273,10 +274,12 @@ func (c *sqlChain) over() (bounded, plain string) {
 	return query, query
 }
 
-// windows returns a function that gives each row its windows, and the plain subquery that does the same.
-func (c *sqlChain) windows() (bounded, plain string) {
+// windows returns a function that gives each row its windows, and the plain subquery that does the same. bounds are
+// the columns over which any further window can close. The start of a window in a zone is not among them.
+func (c *sqlChain) windows() (bounded, plain string, bounds []string) {
 	if c.sometimes(4, "months") {
-		return c.months()
+		bounded, plain = c.months()
+		return bounded, plain, []string{"window_end"}
 	}
 	slide := pick(c.r, 4, 6, 12)
 	size := slide * pick(c.r, 1, 1, 2, 8)
@@ -292,13 +295,13 @@ func (c *sqlChain) windows() (bounded, plain string) {
 	windows := fmt.Sprintf("LATERAL (SELECT s AS window_start, s + interval '%[2]ds' AS window_end "+
 		"FROM generate_series(date_bin('%[1]ds', at, to_timestamp(%[3]d)), at - interval '%[2]ds', '-%[1]ds') s "+
 		"WHERE at < s + interval '%[2]ds') w", slide, size, offset)
-	return call + ")", windows
+	return call + ")", windows, []string{"window_start", "window_end"}
 }
 
 // months is windows for calendar months.
 func (c *sqlChain) months() (bounded, plain string) {
 	size := pick(c.r, 1, 2)
-	offset := fmt.Sprintf("interval '%gs'", monthOffset.Seconds())
+	offset := fmt.Sprintf("interval '%ds'", monthOffset/time.Second)
 	call := fmt.Sprintf("hop(at, interval '1 month', interval '%d months', %s, '%s')", size, offset, monthZone)
 	windows := fmt.Sprintf("LATERAL (SELECT (s + %[1]s) AT TIME ZONE '%[2]s' AS window_start, "+
 		"(s + interval '%[3]d months' + %[1]s) AT TIME ZONE '%[2]s' AS window_end FROM generate_series(0, %[3]d - 1) back, "+
@@ -309,8 +312,8 @@ func (c *sqlChain) months() (bounded, plain string) {
 
 func (c *sqlChain) window() (bounded, plain string) {
 	c.drawn.note("window", true)
-	bounded, plain = c.windows()
-	bound := pick(c.r, "window_start", "window_end")
+	bounded, plain, bounds := c.windows()
+	bound := pick(c.r, bounds...)
 	query := fmt.Sprintf("SELECT k, %s AS v, %s AS at FROM $in, ", c.aggregates(), bound)
 	groups := " GROUP BY k, " + bound
 	return query + bounded + groups, query + plain + groups
@@ -318,7 +321,7 @@ func (c *sqlChain) window() (bounded, plain string) {
 
 // bestOfWindow keeps the greatest values of each window. Rows that tie are equal.
 func (c *sqlChain) bestOfWindow() (bounded, plain string) {
-	bounded, plain = c.windows()
+	bounded, plain, _ = c.windows()
 	query := "SELECT DISTINCT ON (k, window_end) k, v, window_end AS at FROM $in, %s ORDER BY k, window_end, v DESC"
 	if rank := c.oneOf("best of a window", "DISTINCT ON", "row_number", "rank"); rank != "DISTINCT ON" {
 		query = "SELECT k, v, at FROM (SELECT k, v, window_end AS at, " + rank +
