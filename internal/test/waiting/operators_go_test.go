@@ -141,7 +141,8 @@ func windowsInGo(s settings) declaration {
 		w = window.Sliding(minutes(s.Size), minutes(s.Slide))
 	}
 	w = w.Offset(minutes(s.Offset))
-	if size, slide, offset := s.months(); s.InMonths {
+	if s.InMonths {
+		size, slide, offset := s.months()
 		w = window.Months(size)
 		if slide > 0 {
 			w = window.SlidingMonths(size, slide)

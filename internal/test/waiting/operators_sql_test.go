@@ -86,7 +86,8 @@ func (s settings) sumsInSQL(from string) sqlText {
 }
 
 func windowsInSQL(s settings) sqlText {
-	if size, slide, offset := s.months(); s.InMonths {
+	if s.InMonths {
+		size, slide, offset := s.months()
 		function := cmp.Or(optional("hop(at, interval '%d months'", slide), "tumble(at")
 		options := interval(offset) + optional(", '%s'", s.Zone)
 		return s.sumsInSQL(fmt.Sprintf("invoices, %s, interval '%d months', %s)", function, size, options))

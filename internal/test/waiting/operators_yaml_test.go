@@ -86,7 +86,8 @@ func (s settings) sumsInYAML(shape string) yamlText {
 }
 
 func windowsInYAML(s settings) yamlText {
-	if size, slide, offset := s.months(); s.InMonths {
+	if s.InMonths {
+		size, slide, offset := s.months()
 		shape := fmt.Sprintf("months: %d, offset: %dm", size, offset)
 		return s.sumsInYAML(shape + optional(", every: %d", slide) + optional(", zone: %s", s.Zone))
 	}
