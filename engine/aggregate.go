@@ -73,6 +73,7 @@ func (g *aggregator) declareState(s *stateRows, to []Outside) {
 		p.openRetentions = append(p.openRetentions, openRetention{e, windows})
 	}
 	s.exchange = e
+	s.windows = windows
 	p.orderOf(e).Emits = windows.ClosingOrder()
 	p.noteCells("state "+name, cellTypes(g.a))
 	p.storesCells(e, g.key.typ, cellTypes(g.a))
@@ -266,7 +267,7 @@ func (c *combine) reset(rc *rec) {
 		c.texts = keytable.Table{}
 	}
 	if c.g.windows != nil {
-		c.mark = rc.tc.Watermark(c.p.exchanges[c.index].OwnState().TimeSources)
+		c.mark = c.g.windows.Closing(rc.tc.Watermark(c.p.exchanges[c.index].OwnState().TimeSources))
 	}
 	if c.slides != nil {
 		c.slides.Begin(rc.tc)

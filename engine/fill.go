@@ -29,7 +29,7 @@ func (p *Pipeline) storesResults(e *plan.Exchange, kind plan.StoredResults, next
 
 // storesResults lets a fill read the rows of a state as an updating stream.
 func (s *stateRows) storesResults() {
-	if s.keyed != nil {
+	if s.keyed != nil || s.exchange.Rows().Emit&plan.EmitOnTime != 0 { // its rows do not show which have been emitted
 		return
 	}
 	w := s.exchange.Rows().Schema.Window

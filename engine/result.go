@@ -30,6 +30,7 @@ type stateRows struct {
 	trail    *trail
 	rows     *node              // the input of the downstream stage; nil if there is none
 	timed    bool               // the state's input stream has event times
+	windows  *plan.Windows      // nil without windows
 	keyed    *window.Windows    // the shape of sessions or count windows; nil for other states
 	expires  func(Expiry)       // sets the TTL of AggregateRows; nil for other states
 	history  time.Duration      // how long a table keeps replaced rows
@@ -64,12 +65,15 @@ type stateRow struct {
 	cells []byte
 	span  Span
 	kind  keyedwindow.RowKind
-	from  int64 // the event time, if the row is a late value
+	// timing is plan.TaskContext.Timing.
+	timing window.Timing
+	from   int64 // the event time, if the row is a late value
 }
 
 // Updates emits the new value of each key that a batch changed, once per batch and key, in the order of shards and
 // keys. It is Trident's newValuesStream. R is the aggregate's value (int64 for a count), or the struct of accumulators
 // given to agg.Fields. With event-time windows, a result's event time is the last nanosecond of its window.
+// With [AllowedLateness], it emits a window's results when that ends, and then their corrections.
 //
 // Nothing is retracted: an aggregate downstream counts every update as a new value, so its result depends on batch
 // boundaries. Likewise, a session that grows replaces the earlier results that it covers without taking them back. For
@@ -105,11 +109,7 @@ func results[R any, K comparable](s *State[K], what string, kind plan.Emit) Stre
 	st := s.exchange.Rows()
 	schema := st.Schema
 	out.at = []*int{&s.exchange.Parallel}
-	if s.keyed != nil {
-		out.timed = s.keyed.Kind() == window.OfSession && !s.keyed.BatchTime()
-	} else {
-		out.timed = schema.Window != nil && !schema.Window.ByBatch
-	}
+	out.timed = s.windows.TimesResults()
 	written := p.writersOf(&schema)
 	if _, err := decoderOf[R](schema.Values, written); err != nil {
 		p.errorf("%s: %w", step, err)
@@ -119,6 +119,7 @@ func results[R any, K comparable](s *State[K], what string, kind plan.Emit) Stre
 	st.Emit |= kind
 	if kind != plan.EmitCloses {
 		s.checkShown("Updates")
+		st.Emit |= s.windows.Updates()
 		st.NeedWholeRows()
 	}
 	s.stage(step)
@@ -138,10 +139,8 @@ func results[R any, K comparable](s *State[K], what string, kind plan.Emit) Stre
 			panic(err) // the same call succeeded above
 		}
 		return func(rc *rec, row stateRow) {
-			if row.kind != rowKind || row.cells == nil { // deletes are for FromState
-				return
-			}
-			if row.kind == keyedwindow.Final && rc.tc.Cutoffs.IsIncomplete(s.name, row.span.Start.UnixNano()) {
+			isWanted := row.kind == rowKind || rowKind == keyedwindow.Update && row.timing != 0
+			if !isWanted || row.cells == nil || s.withholds(rc, row) { // deletes are for FromState
 				return
 			}
 			r := Result[K, R]{Window: row.span}
@@ -157,6 +156,12 @@ func results[R any, K comparable](s *State[K], what string, kind plan.Emit) Stre
 	})
 	p.describe("  %s", step)
 	return out
+}
+
+// withholds reports whether a row is the result of an incomplete window, and would stay as its last one.
+func (s *stateRows) withholds(rc *rec, row stateRow) bool {
+	mayBeLast := row.kind == keyedwindow.Final || row.timing != 0
+	return mayBeLast && rc.tc.Cutoffs.IsIncomplete(s.name, row.span.Start.UnixNano())
 }
 
 func internalError(step string, key []byte, err error) *batch.Error {
@@ -211,7 +216,7 @@ type resultTask struct {
 // timedRow returns the decoder for the rows of a state that has tumbling or sliding windows, or none if w is nil.
 func timedRow(w *state.Window) func(tc *plan.TaskContext, key, b []byte) (stateRow, int64, error) {
 	return func(tc *plan.TaskContext, key, b []byte) (stateRow, int64, error) {
-		row := stateRow{key: key, cells: b, kind: keyedwindow.Update}
+		row := stateRow{key: key, cells: b, kind: keyedwindow.Update, timing: tc.Timing}
 		if tc.Final {
 			row.kind = keyedwindow.Final
 		}
@@ -238,7 +243,7 @@ func timedRow(w *state.Window) func(tc *plan.TaskContext, key, b []byte) (stateR
 func keyedRow(w *window.Windows) func(tc *plan.TaskContext, key, b []byte) (stateRow, int64, error) {
 	return func(_ *plan.TaskContext, key, b []byte) (stateRow, int64, error) {
 		r, err := keyedwindow.ReadRow(b)
-		row := stateRow{key: key, cells: r.Cells, kind: r.Kind}
+		row := stateRow{key: key, cells: r.Cells, kind: r.Kind, timing: r.Timing}
 		switch {
 		case err != nil:
 			return row, 0, err

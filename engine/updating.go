@@ -120,7 +120,7 @@ func follow[R any](s *stateRows, decode func(stateRow) (R, error)) Updating[R] {
 	}
 	rows := s.exchange.Rows()
 	s.checkShown("FromState")
-	rows.Emit |= plan.EmitUpdates | plan.EmitDeletes
+	rows.Emit |= s.windows.Updates() | plan.EmitDeletes
 	rows.NeedWholeRows()
 	if s.keyed != nil || rows.Schema.Window != nil {
 		rows.Emit |= plan.EmitCloses
@@ -145,6 +145,8 @@ func follow[R any](s *stateRows, decode func(stateRow) (R, error)) Updating[R] {
 			}
 			if row.kind == keyedwindow.Final {
 				from.notify(rc, key, updating.AppendFinal(nil, forgetAt(rc, rows.Schema.Window)), &buf)
+			}
+			if row.kind == keyedwindow.Final && row.timing == 0 || s.withholds(rc, row) {
 				return
 			}
 			id := from.changed(rc, key, &buf)

@@ -41,6 +41,7 @@ func AggregateWindows[K comparable, T any](
 	functions, columns := describeMeasures(measures)
 	a := aggregate.Retracting{Functions: functions}
 	s.exchange = aggregate.Persistent{State: name, Key: g.codec.Columns(), Values: columns, Windows: &w.windows}.Exchange(name)
+	s.windows = &w.windows
 	if w.windows.Keyed() {
 		s.keyed = &w.windows.Shape
 		s.neverCloses = !w.windows.ByEventTime()
@@ -54,7 +55,8 @@ func AggregateWindows[K comparable, T any](
 	}
 	o.needsCopy("it has windows")
 	storeMeasures(o.stores(reflect.TypeFor[K]()), measures)
-	o.add(fmt.Sprintf("aggregate %s by %s in windows %s", aggregateNames(columns), columnNames(s.exchange.Rows().Schema.Key), w.windows.Shape))
+	o.add(fmt.Sprintf("aggregate %s by %s in windows %s", aggregateNames(columns), columnNames(s.exchange.Rows().Schema.Key), w.windows.Shape) +
+		latenessText(&w.windows))
 	if o.e != s.exchange {
 		p.exchanges = append(p.exchanges, s.exchange)
 	}
@@ -112,15 +114,12 @@ type RowWindows[T any] struct {
 // WindowsBy returns the windows for [AggregateWindows]. The function at returns the time of a row, and the row belongs
 // to every window of w that contains that time.
 func WindowsBy[T any](at func(T) time.Time, w window.Windows, opts ...WindowOption) RowWindows[T] {
-	set := windowSettings{retention: DefaultRetention}
-	for _, o := range opts {
-		o(&set)
-	}
-	return RowWindows[T]{plan.Windows{Shape: w, Retention: set.retention, HidesOpen: set.hidesOpen}, set.hasRetention, at}
+	set := newWindowSettings(opts)
+	return RowWindows[T]{set.windows(w), set.hasRetention, at}
 }
 
 func (w RowWindows[T]) check(sources []*sourceDef) error {
-	switch err := w.windows.Shape.Validate(); {
+	switch err := cmp.Or(w.windows.Shape.Validate(), w.windows.CheckLateness()); {
 	case err != nil:
 		return err
 	case w.windows.Shape.BatchTime():

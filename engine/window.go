@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -53,6 +54,20 @@ type windowSettings struct {
 	retention    time.Duration
 	hasRetention bool
 	hidesOpen    bool
+	lateness     time.Duration
+}
+
+// newWindowSettings applies options to the defaults.
+func newWindowSettings(opts []WindowOption) windowSettings {
+	set := windowSettings{retention: DefaultRetention}
+	for _, o := range opts {
+		o(&set)
+	}
+	return set
+}
+
+func (s windowSettings) windows(shape window.Windows) plan.Windows {
+	return plan.Windows{Shape: shape, Retention: s.retention, HidesOpen: s.hidesOpen, AllowedLateness: s.lateness}
 }
 
 // DefaultRetention is the default of [Retention] for a state whose results all reach a sink or another state.
@@ -81,19 +96,16 @@ func GroupByWindow[K comparable, T any](s Stream[T], w window.Windows, key func(
 		names = []string{name}
 	}
 	g := GroupBy(s, key, names...)
-	set := windowSettings{retention: DefaultRetention}
-	for _, o := range opts {
-		o(&set)
-	}
-	g.windows = &windows{Windows: plan.Windows{Shape: w, Retention: set.retention}, hasRetention: set.hasRetention}
-	g.windows.HidesOpen = set.hidesOpen
+	set := newWindowSettings(opts)
+	g.windows = &windows{Windows: set.windows(w), hasRetention: set.hasRetention}
 	if !s.timed && g.windows.ByEventTime() {
-		s.p.errorf("GroupByWindow: the stream has no event time; call EventTime on each of its sources, and group before any BatchAggregate")
+		s.p.errorf("GroupByWindow: the stream has no event time; call EventTime on each of its sources, " +
+			"and group before any BatchAggregate or window with AllowedLateness")
 	}
 	if set.retention < 0 {
 		s.p.errorf("GroupByWindow: negative retention")
 	}
-	if err := w.Validate(); err != nil {
+	if err := cmp.Or(w.Validate(), g.windows.CheckLateness()); err != nil {
 		s.p.errorf("GroupByWindow: %w", err)
 		g.codec = nil
 		return g
@@ -106,6 +118,7 @@ func GroupByWindow[K comparable, T any](s Stream[T], w window.Windows, key func(
 	if set.hidesOpen {
 		line += ", hidden while open"
 	}
+	line += latenessText(&g.windows.Windows)
 	s.p.describe("%s, kept %s", line, set.retention)
 	if !set.hasRetention { // it is chosen later, for each state
 		s.p.lines[len(s.p.lines)-1] = line
@@ -119,7 +132,8 @@ func GroupByWindow[K comparable, T any](s Stream[T], w window.Windows, key func(
 //
 // Lateness is decided by the watermark as of the end of the previous batch. A value is late if that watermark has
 // reached the end of all the value's windows. With sessions, a value is late if no open session includes it and the
-// watermark has reached its time plus the session gap. Sessions also require all fields of T to be exported.
+// watermark has reached its time plus the session gap. An [AllowedLateness] is added to both. Sessions also require all
+// fields of T to be exported.
 //
 // After an [UpdateInTimeOrder] of g, it returns the values whose time is before that watermark. With windows, it can
 // also follow an [UpdateByKey] instead of an aggregate.
@@ -184,7 +198,7 @@ func (c *combine) tooLate(rc *rec, start int64) {
 	if c.g.windows.late.n != nil {
 		return // the group's first aggregate forwards it
 	}
-	rc.rejectLate(c.name, c.mark, c.mark.ClosedCause(start, rc.time))
+	rc.rejectLate(c.name, c.mark, c.g.windows.ClosedCause(c.mark, start, rc.time))
 }
 
 // addToOpenWindows adds a value to each open window that contains it. If all of them have closed, the value is late.

@@ -45,7 +45,7 @@ type valueSender struct {
 }
 
 func (s *valueSender) reset(rc *rec) {
-	s.mark = rc.tc.Watermark(s.e.OwnState().TimeSources)
+	s.mark = s.g.windows.Closing(rc.tc.Watermark(s.e.OwnState().TimeSources))
 }
 
 func (s *valueSender) send(rc *rec) {

@@ -38,6 +38,8 @@ type Window struct {
 	Calendar bool `json:"calendar,omitempty"`
 	// ByBatch reports that the windows use batch timestamps (processing time) instead of event time.
 	ByBatch bool `json:"by_batch,omitempty"`
+	// AllowedLateness is how long after its end a window closes, in nanoseconds of event time.
+	AllowedLateness int64 `json:"allowed_lateness,omitempty"`
 }
 
 // Layout returns the layout of the window boundaries. Zone must be a known time zone.
@@ -63,6 +65,12 @@ func (w *Window) End(start int64) int64 {
 		return math.MaxInt64
 	}
 	return start + w.Size
+}
+
+// ClosingTime returns the watermark that closes the window with the given start: its end plus the allowed lateness. It
+// returns math.MaxInt64 on overflow.
+func (w *Window) ClosingTime(start int64) int64 {
+	return min(w.End(start), math.MaxInt64-w.AllowedLateness) + w.AllowedLateness
 }
 
 // Columns returns the window columns that begin each key.

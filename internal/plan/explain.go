@@ -156,6 +156,8 @@ func (f *Fold) explain() (work, rows string) {
 		return work, "the rows of windows that close"
 	case EmitUpdates | EmitCloses:
 		return work, "the new values, and the rows of windows that close"
+	case EmitUpdates | EmitCloses | EmitOnTime | OmitEarly:
+		return work, "the rows of windows that end, and their corrections"
 	default:
 		return work, "its rows"
 	}

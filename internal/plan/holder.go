@@ -48,7 +48,12 @@ func (HoldsNothing) Holds(*State) (Holder, bool) { return Holder{}, false }
 func (e *Exchange) Holder() (_ Holder, holds bool) {
 	own := e.OwnState()
 	if e.HasTimeWindows() {
-		return windowsHolder(e.Rows(), own.Clock), e.Rows().Emit.OnlyClosed()
+		rows := e.Rows()
+		h := windowsHolder(rows, own.Clock)
+		if rows.AllowedLateness > 0 {
+			h.Timing += fmt.Sprintf(", allowed lateness %d", rows.AllowedLateness)
+		}
+		return h, rows.Emit.OnlyClosed() || rows.Emit&EmitOnTime != 0
 	}
 	switch op := e.NewOperator().(type) {
 	case nil: // a Fold without windows emits each change at once

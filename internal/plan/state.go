@@ -79,6 +79,8 @@ type State struct {
 	Appends bool
 	// Gap is the gap of session windows in nanoseconds, if the rows are those of sessions, and otherwise 0.
 	Gap int64
+	// AllowedLateness is that of its windows or sessions, in nanoseconds.
+	AllowedLateness int64
 	// HidesOpen says that a window gets its rows only in the batch that closes it. Until then, a companion holds them. For
 	// a Fold, tasks announce each window that gets a row with an empty delta, whose key is the window's start.
 	HidesOpen bool
@@ -112,6 +114,11 @@ const (
 	EmitCloses
 	// EmitDeletes sends each key that a batch has removed, with a nil value. It requires EmitUpdates.
 	EmitDeletes
+	// EmitOnTime gives each result of a window a TaskContext.Timing, and sends all rows of a window when it ends. A batch
+	// sends each row at most once. It requires EmitUpdates and EmitCloses, and excludes Exchange.Retract.
+	EmitOnTime
+	// OmitEarly leaves out the updates of the windows that have not ended. It requires EmitOnTime.
+	OmitEarly
 )
 
 // Clock is the kind of time that closes windows and fires timers.

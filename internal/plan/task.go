@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
+	"github.com/tridentd/tridentd/window"
 )
 
 // Task runs the steps of the source stage over one partition, one batch at a time. One goroutine uses it at a time, and
@@ -97,6 +98,8 @@ type TaskContext struct {
 	Stage int
 	// Final says that the next rows are those of windows that have just closed. See EmitCloses.
 	Final bool
+	// Timing is that of the next row, under EmitOnTime. It is zero for a Final row that repeats the previous result.
+	Timing window.Timing
 	// State returns a reader of a state, as the earlier exchanges and persists of this batch have left it. The state
 	// must exist and must not be Mergeable. State is nil in the source stage. A reader is not safe for concurrent use.
 	State func(name string) state.Reader

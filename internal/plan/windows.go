@@ -16,6 +16,8 @@ type Windows struct {
 	Retention time.Duration // how long the rows of a closed window are kept
 	// HidesOpen says that nobody reads the open windows. See State.HidesOpen.
 	HidesOpen bool
+	// AllowedLateness is how long after its end a window closes.
+	AllowedLateness time.Duration
 }
 
 // Keyed reports whether the boundaries depend on the rows of each key, as those of sessions and count windows do. An
@@ -42,6 +44,7 @@ func (w *Windows) Fixed() *state.Window {
 	return &state.Window{
 		Size: w.Shape.Size(), Offset: w.Shape.OffsetNanos(), Retention: int64(w.Retention),
 		Slide: w.Shape.Slide(), Zone: w.Shape.ZoneName(), Calendar: months > 0, ByBatch: w.Shape.BatchTime(),
+		AllowedLateness: int64(w.AllowedLateness),
 	}
 }
 
@@ -54,6 +57,7 @@ type storedWindows struct {
 	ByBatch, HidesOpen             bool          `json:",omitempty"`
 	Months, EveryMonths            int           `json:",omitempty"`
 	Trailing                       bool          `json:",omitempty"`
+	AllowedLateness                time.Duration `json:",omitempty"`
 }
 
 // MarshalJSON implements json.Marshaler.
@@ -65,6 +69,7 @@ func (w *Windows) MarshalJSON() ([]byte, error) {
 		s.Kind(), time.Duration(s.Size()), time.Duration(s.Slide()), time.Duration(s.OffsetNanos()), w.Retention,
 		rows, every, s.ZoneName(), s.BatchTime(), w.HidesOpen,
 		months, everyMonths, s.Trailing(),
+		w.AllowedLateness,
 	})
 }
 
@@ -92,6 +97,7 @@ func (w *Windows) UnmarshalJSON(text []byte) error {
 	}
 	w.Shape, w.Retention = w.Shape.Offset(s.Offset).Zone(s.Zone), s.Retention
 	w.HidesOpen = s.HidesOpen
+	w.AllowedLateness = s.AllowedLateness
 	if s.ByBatch {
 		w.Shape = w.Shape.ByBatchTime()
 	}

@@ -113,6 +113,9 @@ func windowText(w *state.Window) string {
 	if w.ByBatch {
 		text += " of batch time"
 	}
+	if w.AllowedLateness != 0 {
+		text += " with an allowed lateness of " + durationText(w.AllowedLateness)
+	}
 	return text
 }
 

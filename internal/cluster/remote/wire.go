@@ -203,6 +203,7 @@ func (q *exchangeRequest) append(op byte) []byte {
 	b = enc.AppendList(enc.AppendList(b, q.Closing, enc.AppendBytes), q.ClosingSpans, func(b []byte, s compute.KeySpan) []byte {
 		return enc.AppendNullable(enc.AppendNullable(b, s.From), s.To)
 	})
+	b = enc.AppendList(b, q.Unchanged, enc.AppendBytes)
 	return enc.AppendVarint(enc.AppendVarint(appendInt(b, q.emitter), q.Now), q.Horizon)
 }
 
@@ -211,6 +212,7 @@ func readExchangeRequest(in *enc.Reader, p *plan.Plan) (q exchangeRequest) {
 	q.senders = enc.ReadList(in, readTaskID)
 	q.Closing = readByteLists(in)
 	q.ClosingSpans = enc.ReadList(in, func(in *enc.Reader) compute.KeySpan { return compute.KeySpan{From: in.Nullable(), To: in.Nullable()} })
+	q.Unchanged = readByteLists(in)
 	q.emitter = readIndex(in, p.Cluster.Slots)
 	q.Now = in.Varint()
 	q.Horizon = in.Varint()

@@ -206,6 +206,8 @@ type Settings struct {
 	Reach time.Duration `json:",omitempty"`
 	// ShowsOpen makes an Aggregate with Windows emit each change of a window, instead of its result when it closes.
 	ShowsOpen bool `json:",omitempty"`
+	// Panes is set for an Aggregate that ShowsOpen, and for the View that asks for them.
+	Panes Panes `json:",omitzero"`
 	// ByTimer says that a Track cannot order its rows by compared values.
 	ByTimer bool `json:",omitempty"`
 	// Required is the number of leading conditions of a Track without which a filter above it drops the row.
@@ -216,6 +218,11 @@ type Settings struct {
 	Appends bool `json:",omitempty"`
 	// Fails says that the subtree of a Shared reads an enclosing query, and that a node of it CanFail.
 	Fails bool `json:",omitempty"`
+}
+
+// Panes says when an Aggregate that ShowsOpen emits its results. The zero value emits each change.
+type Panes struct {
+	AllowedLateness time.Duration `json:",omitempty"` // see plan.Windows
 }
 
 // Windows describes tumbling or hopping windows, or else sessions.

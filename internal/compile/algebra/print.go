@@ -97,6 +97,9 @@ func (p *printer) text(n *Node) string {
 	case Join, Lookup:
 		return p.join(n)
 	case Aggregate:
+		if d := n.Panes.AllowedLateness; d > 0 {
+			return p.aggregate(n) + ", with corrections for " + d.String()
+		}
 		if n.ShowsOpen {
 			return p.aggregate(n) + ", with updates while it is open"
 		}

@@ -231,6 +231,9 @@ func (k *classifier) classify(n *algebra.Node) (c *class) {
 		if n.Updates {
 			k.kept = append(k.kept, digestOf("updates", c.digest))
 		}
+		if n.Panes != (algebra.Panes{}) {
+			k.kept = append(k.kept, digestOf("panes", n.Panes))
+		}
 	case algebra.Shared:
 		c = k.reference(n)
 	case algebra.Reference:

@@ -201,7 +201,7 @@ func (o *building) aggregate() rel.Operator {
 		a.Values = []rel.Value{rel.NewValue(types.Field{Name: "#rows", Type: types.Int}, aggfunc.Count, "", "count()", nil)}
 	}
 	if w != (algebra.Windows{}) {
-		a.Windows = &plan.Windows{Shape: shape(w), Retention: o.windowRetention()}
+		a.Windows = &plan.Windows{Shape: shape(w), Retention: o.windowRetention(), AllowedLateness: o.n.Panes.AllowedLateness}
 		a.Closes, a.Reach = o.n.Closes, o.n.Reach
 		a.WindowLabel = o.step
 		a.UniqueStarts = w.Gap > 0

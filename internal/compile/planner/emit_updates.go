@@ -18,18 +18,21 @@ func emitUpdates(root *node, _ *algebra.Columns) *node {
 	}
 	return root.Rewrite(func(n *node) *node {
 		if n.Updates {
-			n.In[0] = showOpenWindows(n.In[0])
+			n.In[0] = showOpenWindows(n.In[0], n.Panes)
 		}
 		return n
 	})
 }
 
-func showOpenWindows(n *node) *node {
+func showOpenWindows(n *node, panes algebra.Panes) *node {
 	n = n.On(slices.Clone(n.In)...)
 	n.ShowsOpen = hasWindows(n)
+	if n.ShowsOpen {
+		n.Panes = panes
+	}
 	if n.IsStep() || n.Op == algebra.Union {
 		for i, in := range n.In {
-			n.In[i] = showOpenWindows(in)
+			n.In[i] = showOpenWindows(in, panes)
 		}
 	}
 	return n

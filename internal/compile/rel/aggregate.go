@@ -152,6 +152,10 @@ func (a *Aggregate) Mergeable() bool {
 	return a.Blind && (a.Exact() || appendable) && a.State.TTL == nil && !a.Total
 }
 
+// EmitsOnTime reports whether the results are those of plan.EmitOnTime. Which of them have been emitted then does not
+// follow from the stored rows.
+func (a *Aggregate) EmitsOnTime() bool { return a.Emit == plan.EmitUpdates && a.Windows.HasLateness() }
+
 // Retracts reports whether an aggregate keeps what it needs to take rows back. With a TTL, count_distinct needs the
 // same, so that the values of a group expire with it. It also does in sessions, whose values must be united when
 // they merge. So does a function that sorts.
@@ -172,7 +176,7 @@ func (a *Aggregate) link(f func(Node) Node) {
 
 func (a *Aggregate) derive(d *Deriver) Properties {
 	p := d.results(&a.Exchange)
-	p.Timed, p.Bounded = a.Windows.ByEventTime(), p.Bounded || a.Windows != nil && a.Windows.Shape.Kind() != window.OfCount
+	p.Timed, p.Bounded = a.Windows.TimesResults(), p.Bounded || a.Windows != nil && a.Windows.Shape.Kind() != window.OfCount
 	if a.State != nil && a.Emit == plan.EmitUpdates {
 		p.Producers, p.Unique = []Operator{a}, true
 		p.Key = IDs(a.Results[:max(len(a.Results)-len(a.Values), 0)])
@@ -184,6 +188,9 @@ func (a *Aggregate) text(p *printer) string {
 	text := p.values(a.Values)
 	if a.Windows != nil {
 		text += p.option("in windows", a.Windows.Shape.String())
+	}
+	if a.Windows.HasLateness() {
+		text += p.option("allowed lateness", a.Windows.AllowedLateness.String())
 	}
 	return text + p.flag("total", a.Total) +
 		p.flag("emits closed windows", a.Emit == plan.EmitCloses) + p.flag("blind writes", a.Blind)

@@ -60,7 +60,7 @@ func (d *Deriver) cannotRecompute(in *Input) (reason string) {
 		start = step.Own().From
 	}
 	producer := start.(Operator)
-	if a, ok := producer.(*Aggregate); Forwards(producer) || ok && a.Windows.Keyed() {
+	if a, ok := producer.(*Aggregate); Forwards(producer) || ok && (a.Windows.Keyed() || a.EmitsOnTime()) {
 		return producer.Base().Stream + " does not emit its old rows"
 	}
 	return ""

@@ -61,7 +61,7 @@ func (in Inflow) isDeterministic() bool {
 func (x *Operator) ClosesWindows() bool {
 	switch op := x.Node.(type) {
 	case *rel.Aggregate:
-		return x.State != nil && op.Windows.ByEventTime() && op.Emit == plan.EmitCloses
+		return x.State != nil && op.Windows.TimesResults() && op.Emit == plan.EmitCloses
 	case *rel.TopN:
 		return op.Closes != nil
 	default:
@@ -75,7 +75,7 @@ func (x *Operator) StoredResults() plan.StoredResults {
 	switch {
 	case x.StoresResults():
 		return plan.AllResults
-	case !aggregates || x.State == nil || a.Windows.Fixed() == nil:
+	case !aggregates || x.State == nil || a.Windows.Fixed() == nil || a.EmitsOnTime():
 		return plan.NoResults
 	}
 	return plan.RetainedWindows

@@ -23,6 +23,9 @@ func (a Retracting) KeyedSchemas(results state.Schema, w *plan.Windows) (groups,
 	results.Key = results.Key[2:]
 	groups, index = a.Schemas(results)
 	groups.Values = append(groups.Values, state.Column{Name: w.Shape.String()})
+	if w.HasLateness() {
+		groups.Values = append(groups.Values, state.Column{Name: "allowed lateness " + w.AllowedLateness.String()})
+	}
 	return groups, index
 }
 
@@ -52,7 +55,8 @@ func (a Retracting) InstallKeyed(e *plan.Exchange, k Keyed) {
 		}
 		return &sessions{
 			Output: out, gap: shape.Size(), retention: int64(k.Windows.Retention), forwardsLate: k.ForwardsLate,
-			late: lateChanges{step: k.Step, upstream: a.Upstream}, current: a.operator(), rows: opstate.Map{Counted: true},
+			late:    lateChanges{step: k.Step, upstream: a.Upstream, allowed: k.Windows.AllowedLateness},
+			current: a.operator(), rows: opstate.Map{Counted: true},
 		}
 	}
 }

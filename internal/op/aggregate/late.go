@@ -3,6 +3,7 @@ package aggregate
 import (
 	"bytes"
 	"fmt"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -57,10 +58,20 @@ func readHead(r *enc.Reader) rowHead { return rowHead{Lateness(r.Byte()), r.Byte
 type lateChanges struct {
 	step     string
 	upstream opstate.Expiry
+	allowed  time.Duration // the allowed lateness
 
 	identity, removed []byte // the current row's identity, and the arguments of its old version
 	inserts, removals int64
 	removedAt         int64 // is not after the time of the old version
+}
+
+// mark returns the watermark by which the windows close.
+func (l *lateChanges) mark(c *plan.KeyContext) plan.Watermark {
+	return plan.Watermark(c.Now).Less(l.allowed)
+}
+
+func (l *lateChanges) markText(c *plan.KeyContext) string {
+	return plan.TimeText(int64(l.mark(c))) + plan.LatenessNote(l.allowed)
 }
 
 // note takes a late change whose Row holds the arguments of the functions. at is not after the row's time.
@@ -98,8 +109,8 @@ func (l *lateChanges) reject(c *plan.KeyContext, key []byte, what string, argume
 		}
 		c.Reject(plan.Rejected{
 			Kind: plan.RejectLate, Step: l.step, Key: []byte(value.KeyText(key)), Value: opstate.RowJSON(arguments),
-			Cause: fmt.Sprintf("%s was %s after its window had closed: watermark %s", row, what, plan.TimeText(c.Now)),
-			Delay: plan.Watermark(c.Now).Delay(at),
+			Cause: fmt.Sprintf("%s was %s after its window had closed: watermark %s", row, what, l.markText(c)),
+			Delay: l.mark(c).Delay(at),
 		})
 	}
 }

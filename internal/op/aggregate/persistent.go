@@ -69,6 +69,9 @@ func (a Persistent) Exchange(name string) *plan.Exchange {
 	}
 	schema, open := a.Schemas()
 	rows := &plan.State{Schema: schema, Zero: a.Zero, Emit: a.Emit, Lists: a.Lists, Appends: a.Appends, HidesOpen: a.HidesOpen}
+	if a.Windows != nil {
+		rows.AllowedLateness = int64(a.Windows.AllowedLateness)
+	}
 	e := plan.NewExchange(name, nil)
 	if a.Custom != nil {
 		e.Custom = a.Custom
@@ -113,7 +116,7 @@ func (a Persistent) operator(emit plan.Emit) plan.Operator {
 	return &keyedwindow.Session{
 		Aggregate: a.Aggregate, Step: a.Step, Gap: shape.Size(), Retention: retention, ByBatch: shape.BatchTime(),
 		Emit: emit, SendLate: late == ForwardLate, DropLate: late == DropLate, UniqueStarts: a.UniqueStarts,
-		HidesOpen: a.HidesOpen,
+		HidesOpen: a.HidesOpen, AllowedLateness: int64(a.Windows.AllowedLateness),
 	}
 }
 

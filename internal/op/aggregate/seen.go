@@ -171,14 +171,14 @@ func (o *Seen) addToList(c *plan.KeyContext, stored []byte, deltas [][]byte) (er
 
 func offsetOf(entry []byte) uint16 { return binary.BigEndian.Uint16(entry) }
 
-// windowEnd returns the end of a key's window, and the rest of its value.
+// windowEnd returns the time at which a key's window closes, and the rest of its value.
 func (o *Seen) windowEnd(key, old []byte) (end int64, entries []byte, _ error) {
 	if old == nil {
 		start, _, err := value.DecodeKey(key)
 		if err != nil {
 			return 0, nil, err
 		}
-		return o.Window.End(start.Nanos()), nil, nil
+		return o.Window.ClosingTime(start.Nanos()), nil, nil
 	}
 	r := enc.NewReader(old)
 	return r.Varint(), r.Rest(), r.Err()

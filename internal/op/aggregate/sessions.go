@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/op/keyedwindow"
 	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/window"
 )
 
 // AppendSessionTime appends what follows the head (Lateness.AppendHead) of a row in sessions, before its arguments. late
@@ -22,8 +23,8 @@ func AppendSessionTime(dst []byte, at int64, late []byte) []byte {
 // accumulators for each of those sessions. An insert can merge two sessions and a retraction can split one. Either moves
 // the rows of the smaller part.
 //
-// A change is late if the session that its row would form alone has ended, and the row is earlier than all rows of open
-// sessions. So every row that an open session has can be retracted, and no row of a closed one is counted again.
+// A change is late if the session that its row would form alone would have closed, and the row is earlier than all
+// rows of open sessions. So every row that an open session has can be retracted, and no row of a closed one is counted again.
 type sessions struct {
 	keyedwindow.Output
 	gap, retention int64
@@ -33,6 +34,8 @@ type sessions struct {
 	c    *plan.KeyContext
 	key  []byte
 	head sessionsHead
+	// timings has a NextEnd, which ends the stored value if there is an allowed lateness.
+	timings keyedwindow.Timings
 	// rows counts the time and the arguments of each row. open has the sessions by start, and accumulators has their
 	// aggregates by number. closed has the end and the start of the sessions whose results are retained.
 	rows, open, accumulators, closed opstate.Map
@@ -94,12 +97,16 @@ func (o *sessions) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byt
 		}
 		m.Open(c.Index, id, saved)
 	}
+	o.timings.Begin(o.Emit, c.Now, int64(o.late.allowed))
+	if old != nil && o.late.allowed > 0 {
+		o.timings.NextEnd = r.Varint()
+	}
 	if err := r.Done(); err != nil {
 		return nil, false, opstate.Corrupt(err)
 	}
 	o.changed.Restart(c.Index)
 	defer o.changed.Restart(c.Index)
-	for _, step := range [...]func() error{o.apply, o.publish, o.close} {
+	for _, step := range [...]func() error{o.apply, o.publish, o.announce, o.close} {
 		if err := step(); err != nil {
 			return nil, false, accum.Failure(key, "aggregate", err)
 		}
@@ -111,15 +118,36 @@ func (o *sessions) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byt
 func (o *sessions) save() []byte {
 	o.unload()
 	h := &o.head
+	nextEnd := int64(math.MaxInt64)
+	if o.late.allowed > 0 {
+		if next, ok := o.firstEndingAfter(o.c.Now); ok {
+			nextEnd = next.end
+		}
+		nextEnd = o.timings.ToStore(nextEnd)
+	}
 	if first, ok := sessionOf(o.open.Front()); ok {
 		last, _ := sessionOf(o.open.Preceding(o.timeKey(math.MaxInt64)))
-		h.wake, h.lastEnd = min(h.wake, first.end), last.end
+		h.wake, h.lastEnd = min(h.wake, o.closingTime(first.end), keyedwindow.WakeFor(nextEnd)), last.end
 	}
 	o.val = enc.AppendUvarint(enc.AppendUvarint(enc.AppendVarint(enc.AppendVarint(o.val[:0], h.wake), h.lastEnd), h.open), h.lastNumber)
 	for _, m := range o.maps() {
 		o.val = m.AppendSaved(o.val)
 	}
+	if o.late.allowed > 0 {
+		o.val = enc.AppendVarint(o.val, nextEnd)
+	}
 	return o.val
+}
+
+// closingTime returns the watermark that closes a session with the given end.
+func (o *sessions) closingTime(end int64) int64 { return opstate.Plus(end, int64(o.late.allowed)) }
+
+// firstEndingAfter returns the first open session whose end is later than a time.
+func (o *sessions) firstEndingAfter(at int64) (session, bool) {
+	if s, ok := sessionOf(o.open.Preceding(o.timeKey(at))); ok && s.end > at {
+		return s, true
+	}
+	return sessionOf(o.open.AtOrAfter(o.timeKey(at)))
 }
 
 // apply applies the inserts and then the retractions, so that an update never splits a session only to merge it again.
@@ -140,7 +168,7 @@ func (o *sessions) apply() error {
 				return r.Err()
 			}
 			var err error
-			switch late := head.Lateness != Applied && at < firstOpen && opstate.Plus(at, o.gap) <= o.c.Now; {
+			switch late := head.Lateness != Applied && at < firstOpen && o.timings.Closes(opstate.Plus(at, o.gap)); {
 			case late && retracting:
 				err = o.turnAway(head, change, at, fields)
 			case late || retracting != change.Retracts():
@@ -161,7 +189,7 @@ func (o *sessions) turnAway(head rowHead, change plan.Change, at int64, fields [
 	if o.current.AppendOnly {
 		d, err := keyedwindow.ReadDelta(fields)
 		if err == nil {
-			d.Reject(o.c, o.late.step, o.gap)
+			d.Reject(o.c, o.late.step, o.gap, o.late.allowed)
 		}
 		return err
 	}
@@ -360,22 +388,33 @@ func (o *sessions) drop(number uint64) error {
 	return nil
 }
 
-// result emits the result of a session, and leaves its cells in o.current.
-func (o *sessions) result(kind keyedwindow.RowKind, s session) error {
+// evaluate leaves the cells of a session in o.current.
+func (o *sessions) evaluate(s session) error {
 	if err := o.use(s.number); err != nil {
 		return err
 	}
-	if err := o.current.evaluate(o.key); err != nil {
+	return o.current.evaluate(o.key)
+}
+
+// result is evaluate, and emits the result.
+func (o *sessions) result(kind keyedwindow.RowKind, timing window.Timing, s session) error {
+	if err := o.evaluate(s); err != nil {
 		return err
 	}
-	return o.Send(o.c, keyedwindow.Row{Kind: kind, Start: s.start, End: s.end, Cells: o.current.cells})
+	return o.Send(o.c, keyedwindow.Row{Kind: kind, Timing: timing, Start: s.start, End: s.end, Cells: o.current.cells})
 }
 
 // publish writes the results of the sessions that have changed.
 func (o *sessions) publish() error {
 	for mark := range o.changed.All() {
 		s, _ := sessionOf(o.open.AtOrAfter(mark.Key))
-		if err := o.result(keyedwindow.Update, s); err != nil {
+		var err error
+		if timing, isSent := o.timings.OfChange(s.end); isSent {
+			err = o.result(keyedwindow.Update, timing, s)
+		} else {
+			err = o.evaluate(s)
+		}
+		if err != nil {
 			return err
 		}
 		o.c.Output.Put(o.RowKey(s.start, s.end, o.key), o.current.cells)
@@ -383,10 +422,26 @@ func (o *sessions) publish() error {
 	return nil
 }
 
-// close closes the sessions whose end the clock has reached, and forgets their rows.
+// announce emits the sessions that are due on time.
+func (o *sessions) announce() error {
+	if o.timings.NextEnd > o.c.Now || o.Emit&plan.EmitOnTime == 0 {
+		return nil
+	}
+	for s, ok := o.firstEndingAfter(o.timings.NextEnd - 1); ok && s.end <= o.c.Now; s, ok = o.firstEndingAfter(s.end) {
+		if !o.timings.IsDue(s.end) {
+			continue
+		}
+		if err := o.result(keyedwindow.Update, window.OnTime, s); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// close closes the sessions whose closing time the clock has reached, and forgets their rows.
 func (o *sessions) close() error {
-	for s, ok := sessionOf(o.open.Front()); ok && s.end <= o.c.Now; s, ok = sessionOf(o.open.Front()) {
-		if err := o.result(keyedwindow.Final, s); err != nil {
+	for s, ok := sessionOf(o.open.Front()); ok && o.timings.Closes(s.end); s, ok = sessionOf(o.open.Front()) {
+		if err := o.result(keyedwindow.Final, o.timings.OfClosing(s.end), s); err != nil {
 			return err
 		}
 		if err := o.drop(s.number); err != nil {
@@ -406,7 +461,7 @@ func (o *sessions) close() error {
 func (o *sessions) expire() {
 	for e, ok := o.closed.Front(); ok; e, ok = o.closed.Front() {
 		end := opstate.TimeOf(e.Key)
-		o.head.wake = opstate.Plus(end, o.retention)
+		o.head.wake = opstate.Plus(o.closingTime(end), o.retention)
 		if o.head.wake > o.c.Now {
 			return
 		}
@@ -423,13 +478,13 @@ func (*sessions) Wake(val []byte) int64 { return opstate.WakeAt(enc.NewReader(va
 func (*sessions) WaitsWith() string { return "session" }
 
 // Waits implements plan.Waiting.
-func (*sessions) Waits(val []byte) (count, until int64, err error) {
+func (o *sessions) Waits(val []byte) (count, until int64, err error) {
 	r := enc.NewReader(val)
 	h := readSessionsHead(r)
 	if h.open == 0 {
 		return 0, math.MinInt64, r.Err()
 	}
-	return int64(h.open), h.lastEnd, r.Err()
+	return int64(h.open), o.closingTime(h.lastEnd), r.Err()
 }
 
 // DescribeRetention implements plan.RetentionDescriber.

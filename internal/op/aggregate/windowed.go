@@ -52,7 +52,7 @@ func (a Retracting) InstallWindowed(results *plan.Exchange, slot int, step strin
 		Index:   &plan.State{Schema: index},
 		Changes: a.changeOrder(),
 		NewOperator: func() plan.Operator {
-			late := lateChanges{step: step, upstream: a.Upstream}
+			late := lateChanges{step: step, upstream: a.Upstream, allowed: time.Duration(rows.AllowedLateness)}
 			notesMissed := !divertsLate && rows.Clock == plan.ClockEvent
 			return &windowed{groups: a.operator(), window: rows.Schema.Window, late: late, notesMissed: notesMissed}
 		},
@@ -83,7 +83,7 @@ func (o *windowed) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byt
 		r.Varint()
 		old = r.Rest()
 	}
-	g, end := o.groups, o.window.End(start.Nanos())
+	g, closes := o.groups, o.window.ClosingTime(start.Nanos())
 	if err := g.load(c, old); err != nil {
 		return nil, false, err
 	}
@@ -93,7 +93,7 @@ func (o *windowed) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byt
 		r := enc.NewReader(change.Row)
 		head := readHead(r)
 		change.Row = r.Rest()
-		if head.Lateness != Applied && end <= c.Now {
+		if head.Lateness != Applied && closes <= c.Now {
 			o.late.note(c, key, head, change, start.Nanos())
 			mayBeExpiry := change.Retracts() && o.late.upstream.Reaches(start.Nanos(), c.Now)
 			isMissed = isMissed || head.Lateness == Dropped && !mayBeExpiry
@@ -106,14 +106,14 @@ func (o *windowed) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byt
 	}
 	o.late.flush(c, key)
 	if isMissed && o.notesMissed {
-		o.noteMissed(c, start.Nanos(), end)
+		o.noteMissed(c, start.Nanos())
 	}
 	if changed {
 		if err := o.emit(c, key); err != nil {
 			return nil, false, err
 		}
 	}
-	dropAt := opstate.Plus(end, int64(o.retention()))
+	dropAt := opstate.Plus(closes, int64(o.retention()))
 	if g.group.rows == 0 || dropAt <= c.Now {
 		g.clear()
 		return nil, false, nil
@@ -124,11 +124,11 @@ func (o *windowed) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byt
 }
 
 // noteMissed reports a change that has missed a sliding window other than the last of its row.
-func (o *windowed) noteMissed(c *plan.KeyContext, start, end int64) {
+func (o *windowed) noteMissed(c *plan.KeyContext, start int64) {
 	// The time of the row is not known. A lateness of this delay would have kept the window open.
-	delay := plan.Watermark(c.Now).Delay(end - min(o.window.Slide, int64(time.Second)))
+	delay := o.late.mark(c).Delay(o.window.End(start) - min(o.window.Slide, int64(time.Second)))
 	cause := fmt.Sprintf("a row was added, changed or removed after its window that began at %s had closed: watermark %s",
-		plan.TimeText(start), plan.TimeText(c.Now))
+		plan.TimeText(start), o.late.markText(c))
 	c.NotePartlyLate(&plan.Rejected{Kind: plan.RejectLate, Step: o.late.step, Cause: cause, Delay: delay})
 }
 

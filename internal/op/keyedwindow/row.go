@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/op/custom"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
+	"github.com/tridentd/tridentd/window"
 )
 
 // Aggregate combines the cells of a window's rows.
@@ -38,19 +39,24 @@ const (
 // values. Cells are the window's value. For a late row, Start is the event time and Cells is the sender's Delta.Wire.
 type Row struct {
 	Kind       RowKind
+	Timing     window.Timing // as plan.TaskContext.Timing
 	Start, End int64
 	Cells      []byte
 }
 
+// timingShift is where the timing begins in the first byte of a row.
+const timingShift = 4
+
 func appendRow(dst []byte, r Row) []byte {
-	dst = binary.AppendVarint(append(dst, byte(r.Kind)), r.Start)
+	dst = binary.AppendVarint(append(dst, byte(r.Kind)|byte(r.Timing)<<timingShift), r.Start)
 	return append(binary.AppendVarint(dst, r.End), r.Cells...)
 }
 
 // ReadRow decodes what an operator emits.
 func ReadRow(b []byte) (Row, error) {
 	r := enc.NewReader(b)
-	row := Row{Kind: RowKind(r.Byte()), Start: r.Varint(), End: r.Varint()}
+	head := r.Byte()
+	row := Row{Kind: RowKind(head & (1<<timingShift - 1)), Timing: window.Timing(head >> timingShift), Start: r.Varint(), End: r.Varint()}
 	row.Cells = r.Rest()
 	return row, r.Err()
 }

@@ -16,9 +16,9 @@ import (
 )
 
 // Session is the operator of session windows. Rows of a key that are less than Gap apart form one session, which lasts
-// from its first row until Gap after its last. It closes when the watermark reaches its end, after the batch's own rows
-// have been added. A row is late if the session that it would form alone has ended by the watermark, and no open
-// session takes it. Rows that cannot be late are added first, in task order, and then the others.
+// from its first row until Gap after its last. It closes when the watermark is AllowedLateness past its end, after
+// the batch's own rows have been added. A row is late if the session that it would form alone would have closed, and no
+// open session takes it. Rows that cannot be late are added first, in task order, and then the others.
 //
 // Sessions that grow together are merged in the order of their times. That shows only in functions that depend on
 // order.
@@ -35,11 +35,15 @@ type Session struct {
 	UniqueStarts bool `edit:"-"`
 	// HidesOpen gives a session its row only when it closes. It excludes lists, a user's aggregate and EmitUpdates.
 	HidesOpen bool `edit:"-"`
+	// AllowedLateness is in nanoseconds. It excludes ByBatch and HidesOpen.
+	AllowedLateness int64
 
 	// inOneValue turns the maps of sessions off. Tests compare them with this layout.
 	inOneValue bool
 
 	hasNoOpenRows bool // none of the key's open sessions has a row
+
+	timings Timings
 
 	open    []session // of indexed sessions, only those that the batch needs
 	indexed indexedSessions
@@ -81,6 +85,7 @@ func (o *Session) reach(d *Delta) span { return span{d.Time, o.alone(d.Time + d.
 // Key implements plan.Operator.
 func (o *Session) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]byte, bool, error) {
 	o.chunks = chunker{c: c, key: key}
+	o.timings.Begin(o.Emit, c.Now, o.AllowedLateness)
 	var err error
 	if o.Custom != nil {
 		err = o.placeCustom(c, old, deltas)
@@ -127,7 +132,7 @@ func (o *Session) place(c *plan.KeyContext, old []byte, deltas [][]byte, take fu
 			d.Time = c.Now
 		}
 		o.open = blocks.seek(o.open, o.reach(&d))
-		if d.Origin != nil && o.alone(d.Time) <= c.Now {
+		if d.Origin != nil && o.timings.Closes(o.alone(d.Time)) {
 			o.late = append(o.late, d)
 		} else if err := take(d); err != nil {
 			return err
@@ -185,12 +190,13 @@ func (o *Session) turnAway(c *plan.KeyContext, d *Delta) error {
 	if o.DropLate {
 		return nil
 	}
-	d.Reject(c, o.Step, o.Gap)
+	d.Reject(c, o.Step, o.Gap, time.Duration(o.AllowedLateness))
 	return nil
 }
 
 // Reject records a row that is late for sessions with the given gap. It must have an Origin.
-func (d *Delta) Reject(c *plan.KeyContext, step string, gap int64) {
+func (d *Delta) Reject(c *plan.KeyContext, step string, gap int64, allowedLateness time.Duration) {
+	mark := plan.Watermark(c.Now).Less(allowedLateness)
 	var from *plan.Origin
 	if d.Origin.Partition.Topic != "" { // stages have none
 		from = &plan.Origin{Partition: d.Origin.Partition, Offset: d.Origin.Offset}
@@ -198,8 +204,9 @@ func (d *Delta) Reject(c *plan.KeyContext, step string, gap int64) {
 	c.Reject(plan.Rejected{
 		From: from, Kind: plan.RejectLate, Step: step, Timestamp: d.Origin.Timestamp, Key: slices.Clone(d.Origin.Key), Value: slices.Clone(d.Origin.Value),
 		Cause: fmt.Sprintf("row of %s at offset %d: the session that it would begin had ended at %s: event time %s, watermark %s",
-			d.Origin.Partition, d.Origin.Offset, plan.TimeText(opstate.Plus(d.Time, gap)), plan.TimeText(d.Time), plan.TimeText(c.Now)),
-		Delay: plan.Watermark(c.Now).Delay(d.Time),
+			d.Origin.Partition, d.Origin.Offset, plan.TimeText(opstate.Plus(d.Time, gap)), plan.TimeText(d.Time),
+			plan.TimeText(int64(mark))) + plan.LatenessNote(allowedLateness),
+		Delay: mark.Delay(d.Time),
 	})
 }
 
@@ -216,11 +223,18 @@ func (o *Session) write(c *plan.KeyContext, key []byte) error {
 	if err := o.publish(c, key); err != nil {
 		return err
 	}
-	if o.needsIndex(c) {
+	closeSessions := o.close
+	if o.needsIndex() {
 		o.indexOpen(c)
-		return o.closeIndexed(c, key)
+		closeSessions = o.closeIndexed
 	}
-	return o.close(c, key)
+	nextEnd, err := o.announce(c, key)
+	if err != nil {
+		return err
+	}
+	err = closeSessions(c, key)
+	o.timings.NextEnd = o.timings.ToStore(nextEnd)
+	return err
 }
 
 // removeOutgrown removes the rows of the open sessions that have grown or merged.
@@ -244,20 +258,23 @@ func (o *Session) removeOutgrown(c *plan.KeyContext, key []byte) error {
 func (o *Session) publish(c *plan.KeyContext, key []byte) error {
 	for i := range o.open {
 		s := &o.open[i]
-		hasEnded := s.end <= c.Now
-		if o.HidesOpen && !hasEnded {
+		closes := o.timings.Closes(s.end)
+		if o.HidesOpen && !closes {
 			if err := s.settle(&o.Aggregate); err != nil {
 				return err
 			}
 			continue
 		}
-		if s.changed || hasEnded && (len(s.chunks) > 0 || o.HidesOpen) { // the row of a closed session is whole
+		if s.changed || closes && (len(s.chunks) > 0 || o.HidesOpen) { // the row of a closed session is whole
 			if err := o.put(c, key, s); err != nil {
 				return err
 			}
 		}
-		if s.changed {
-			if err := o.send(c, Update, plan.EmitUpdates, s); err != nil {
+		if !s.changed {
+			continue
+		}
+		if timing, isSent := o.timings.OfChange(s.end); isSent {
+			if err := o.send(c, Row{Kind: Update, Timing: timing, Start: s.start, End: s.end, Cells: o.cells}); err != nil {
 				return err
 			}
 		}
@@ -270,14 +287,15 @@ func (o *Session) close(c *plan.KeyContext, key []byte) error {
 	open := o.open[:0]
 	for i := range o.open {
 		s := &o.open[i]
-		if s.end > c.Now {
+		if !o.timings.Closes(s.end) {
 			open = append(open, *s)
 			continue
 		}
 		if err := o.total(s); err != nil {
 			return err
 		}
-		if err := o.send(c, Final, plan.EmitCloses, s); err != nil {
+		row := Row{Kind: Final, Timing: o.timings.OfClosing(s.end), Start: s.start, End: s.end, Cells: o.cells}
+		if err := o.send(c, row); err != nil {
 			return err
 		}
 		o.closed = append(o.closed, s.span)
@@ -299,7 +317,7 @@ func (o *Session) total(s *session) (err error) {
 
 // put writes the row of a session, and leaves it in o.cells.
 func (o *Session) put(c *plan.KeyContext, key []byte, s *session) (err error) {
-	if err := o.chunks.arrange(&o.Aggregate, &s.content, s.end <= c.Now); err != nil {
+	if err := o.chunks.arrange(&o.Aggregate, &s.content, o.timings.Closes(s.end)); err != nil {
 		return err
 	}
 	o.key = sessionKey(o.key[:0], s.start, s.end, key)
@@ -311,29 +329,30 @@ func (o *Session) put(c *plan.KeyContext, key []byte, s *session) (err error) {
 	return err
 }
 
-func (o *Session) send(c *plan.KeyContext, kind RowKind, why plan.Emit, s *session) error {
-	if o.Emit&why == 0 {
+func (o *Session) send(c *plan.KeyContext, r Row) error {
+	if o.Emit&reasons[r.Kind] == 0 {
 		return nil
 	}
-	o.row = appendRow(o.row[:0], Row{Kind: kind, Start: s.start, End: s.end, Cells: o.cells})
+	o.row = appendRow(o.row[:0], r)
 	return c.Emit(o.row)
 }
 
 // Wake implements plan.Operator.
 func (o *Session) Wake(val []byte) int64 {
+	nextEnd, val := cutNextEnd(val)
+	first := WakeFor(nextEnd)
 	r := enc.NewReader(bytes.TrimPrefix(val, noOpenRowsMark))
-	first := int64(math.MaxInt64)
 	for range r.Count(1) {
 		r.Varint()
-		first = min(first, r.Varint())
+		first = min(first, o.closingTime(r.Varint()))
 		r.Bytes()
 	}
 	for range r.Count(1) {
 		r.Varint()
-		first = min(first, opstate.Plus(r.Varint(), o.Retention))
+		first = min(first, o.dropTime(r.Varint()))
 	}
 	if indexed := readIndexed(r); indexed.count > 0 {
-		first = min(first, indexed.firstEnd)
+		first = min(first, o.closingTime(indexed.firstEnd))
 	}
 	return opstate.WakeAt(first)
 }
@@ -347,6 +366,9 @@ func (o *Session) Retime(row plan.StoredRow, _ plan.Retimed) (val []byte, wake i
 }
 
 func (o *Session) store(dst []byte) []byte {
+	if o.AllowedLateness > 0 && o.timings.NextEnd != math.MaxInt64 {
+		dst = binary.AppendVarint(append(dst, nextEndMark...), o.timings.NextEnd)
+	}
 	if o.hasNoOpenRows {
 		dst = append(dst, noOpenRowsMark...)
 	}
@@ -374,6 +396,7 @@ func (o *Session) load(b []byte) error {
 	o.closed = o.closed[:0]
 	o.root = nil
 	o.indexed = indexedSessions{}
+	o.timings.NextEnd, b = cutNextEnd(b)
 	b, o.hasNoOpenRows = bytes.CutPrefix(b, noOpenRowsMark)
 	if b == nil {
 		return nil
@@ -424,10 +447,10 @@ func (o *Session) Waits(val []byte) (count, until int64, err error) {
 	}
 	err = o.load(val)
 	if o.indexed.count > 0 {
-		return o.indexed.count, o.indexed.lastEnd, err
+		return o.indexed.count, o.closingTime(o.indexed.lastEnd), err
 	}
 	for _, s := range o.open {
-		count, until = count+1, max(until, s.end)
+		count, until = count+1, max(until, o.closingTime(s.end))
 	}
 	return count, until, err
 }

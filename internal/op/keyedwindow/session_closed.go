@@ -19,7 +19,7 @@ func (o *Session) mayStartAt(c *plan.KeyContext, t int64) bool {
 	if !o.UniqueStarts {
 		return true
 	}
-	if opstate.Plus(o.alone(t), o.Retention) <= c.Now { // a session that has started there may be forgotten
+	if o.dropTime(o.alone(t)) <= c.Now { // a session that has started there may be forgotten
 		return false
 	}
 	if slices.ContainsFunc(o.closed, func(s span) bool { return s.start >= t }) {
@@ -54,7 +54,7 @@ func (o *Session) expire(c *plan.KeyContext, key []byte) error {
 
 // expires removes the row of a closed session, and reports true, if its retention has ended.
 func (o *Session) expires(c *plan.KeyContext, key []byte, s span) bool {
-	if opstate.Plus(s.end, o.Retention) > c.Now {
+	if o.dropTime(s.end) > c.Now {
 		return false
 	}
 	o.key = sessionKey(o.key[:0], s.start, s.end, key)
@@ -64,7 +64,7 @@ func (o *Session) expires(c *plan.KeyContext, key []byte, s span) bool {
 
 // expireInMap is expire for a key with many closed sessions. The map holds all of them but the first, by end and start.
 func (o *Session) expireInMap(c *plan.KeyContext, key []byte) error {
-	if len(o.closed) == 1 && opstate.Plus(o.closed[0].end, o.Retention) > c.Now {
+	if len(o.closed) == 1 && o.dropTime(o.closed[0].end) > c.Now {
 		return nil
 	}
 	further := &o.further

@@ -107,12 +107,12 @@ func (o *Session) loadTouched(c *plan.KeyContext, deltas [][]byte) error {
 }
 
 // needsIndex reports whether the open sessions belong in the map after this batch.
-func (o *Session) needsIndex(c *plan.KeyContext) bool {
+func (o *Session) needsIndex() bool {
 	if o.indexed.count > 0 {
 		return true
 	}
 	beyond := len(o.open) - maxListedSessions
-	return beyond > 0 && o.open[beyond-1].end > c.Now && !o.inOneValue
+	return beyond > 0 && !o.timings.Closes(o.open[beyond-1].end) && !o.inOneValue
 }
 
 // indexOpen moves o.open into the map, in place of the sessions that were loaded from it.
@@ -142,7 +142,7 @@ func (o *Session) indexOpen(c *plan.KeyContext) {
 // closeIndexed is close for the sessions in the map, which it then saves.
 func (o *Session) closeIndexed(c *plan.KeyContext, key []byte) error {
 	for more := true; more; {
-		if err := o.takeEnded(c.Now); err != nil {
+		if err := o.takeClosing(); err != nil {
 			return err
 		}
 		more = len(o.open) == closingSessions
@@ -157,11 +157,11 @@ func (o *Session) closeIndexed(c *plan.KeyContext, key []byte) error {
 	return nil
 }
 
-// takeEnded moves up to closingSessions sessions that have ended from the map to o.open.
-func (o *Session) takeEnded(now int64) error {
+// takeClosing moves up to closingSessions sessions that close from the map to o.open.
+func (o *Session) takeClosing() error {
 	for e, ok := o.byEnd.Front(); ok; e, ok = o.byEnd.Front() {
 		o.indexed.firstEnd = opstate.TimeOf(e.Key)
-		if o.indexed.firstEnd > now || len(o.open) == closingSessions {
+		if !o.timings.Closes(o.indexed.firstEnd) || len(o.open) == closingSessions {
 			break
 		}
 		if err := o.loadEntry(e); err != nil {

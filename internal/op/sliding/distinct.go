@@ -3,6 +3,7 @@ package sliding
 import (
 	"math"
 	"slices"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/op/opstate"
@@ -36,7 +37,11 @@ func (d Distinct) Exchange() *plan.Exchange {
 	windows := Number(d.Results.Schema.Window)
 	own := &plan.State{Schema: d.Schema, Clock: d.Results.Clock, TimeSources: d.Results.TimeSources}
 	e := plan.NewExchange(d.Schema.Name, nil)
-	e.Kind = &plan.Process{State: own, NewOperator: func() plan.Operator { return NewCounted(windows, len(d.Schema.Values)) }}
+	e.Kind = &plan.Process{State: own, NewOperator: func() plan.Operator {
+		o := NewCounted(windows, len(d.Schema.Values))
+		o.lateness = time.Duration(d.Results.AllowedLateness)
+		return o
+	}}
 	e.Next = func() plan.StageTask { return &countingStage{Distinct: d, windows: windows} }
 	e.Helper = true
 	return e
@@ -62,7 +67,8 @@ func readOccurrence(b []byte, functions int) (function int, _ Span, _ error) {
 type Counted struct {
 	plan.HoldsNothing
 	windows  Windows
-	sets     []spanSet // by function
+	lateness time.Duration // the allowed one
+	sets     []spanSet     // by function
 	fresh    []Span
 	row, val []byte
 }
@@ -90,7 +96,7 @@ func (o *Counted) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ []b
 			}
 		}
 	}
-	firstOpen := o.windows.FirstOpen(c.Now)
+	firstOpen := o.windows.FirstOpen(int64(plan.Watermark(c.Now).Less(o.lateness)))
 	last := int64(math.MinInt64)
 	for i, set := range o.sets {
 		o.sets[i] = slices.DeleteFunc(set, func(s Span) bool { return s.To <= firstOpen })
@@ -98,7 +104,7 @@ func (o *Counted) Key(c *plan.KeyContext, _, old []byte, deltas [][]byte) (_ []b
 			last = max(last, o.sets[i][n-1].To-1)
 		}
 	}
-	o.val = appendSets(o.val[:0], o.windows.End(last), o.sets)
+	o.val = appendSets(o.val[:0], opstate.Plus(o.windows.End(last), int64(o.lateness)), o.sets)
 	return o.val, last >= firstOpen, nil
 }
 

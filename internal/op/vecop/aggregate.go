@@ -161,7 +161,7 @@ func (s *combineStep) tooLate(row int32, start int64) {
 			start = s.closing.from.Int[row]
 		}
 		at := s.times.Int[record]
-		s.t.rejectLate(record, s.to.WindowLabel, s.c.mark.Delay(at), s.c.mark.ClosedCause(start, at))
+		s.t.rejectLate(record, s.to.WindowLabel, s.c.mark.Delay(at), s.to.Windows.ClosedCause(s.c.mark, start, at))
 	}
 }
 

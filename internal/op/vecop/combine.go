@@ -79,7 +79,7 @@ func (c *combiner) begin(tc *plan.TaskContext) {
 	c.clear()
 	c.failed, c.mark = nil, plan.NoWatermark
 	if c.to.Windows.ByEventTime() {
-		c.mark = c.t.watermark(c.x)
+		c.mark = c.to.Windows.Closing(c.t.watermark(c.x))
 	}
 	if c.slides != nil {
 		c.slides.Begin(tc)

@@ -73,7 +73,7 @@ func newRetracting(at site, d *stages.Step, a *rel.Aggregate) *retractingStep {
 }
 
 func (s *retractingStep) begin(tc *plan.TaskContext) {
-	s.mark = tc.Watermark(s.out.to.TimeSources)
+	s.mark = s.windows.Closing(tc.Watermark(s.out.to.TimeSources))
 	beginAll(s.late.branches, tc)
 }
 
@@ -145,7 +145,7 @@ func (s *retractingStep) sendToWindows(i int32) {
 				if s.closing.from != nil {
 					last, at = s.closing.from.Int[i], s.t.times.Int[record]
 				}
-				s.t.rejectLate(record, s.out.to.Node.(*rel.Aggregate).WindowLabel, s.mark.Delay(at), s.mark.ClosedCause(last, at))
+				s.t.rejectLate(record, s.out.to.Node.(*rel.Aggregate).WindowLabel, s.mark.Delay(at), s.windows.ClosedCause(s.mark, last, at))
 			}
 			return
 		}

@@ -38,7 +38,8 @@ func (s *aggregateStage) Row(key, cells []byte) error {
 	own := key
 	deleted := cells == nil
 	final := s.t.tc.Final
-	if s.of.Windows.Keyed() && len(s.exchange.Followers) > 0 {
+	timing := s.t.tc.Timing
+	if s.of.Windows.Keyed() && (len(s.exchange.Followers) > 0 || s.of.EmitsOnTime()) {
 		row, err := keyedwindow.ReadRow(cells)
 		if err != nil {
 			return s.malformed(key, err)
@@ -47,9 +48,12 @@ func (s *aggregateStage) Row(key, cells []byte) error {
 		own = s.key
 		deleted = row.Kind == keyedwindow.Merged
 		final = row.Kind == keyedwindow.Final
+		timing = row.Timing
 	}
 	if final && s.of.Emit == plan.EmitUpdates {
-		return s.closed(own)
+		if err := s.closed(own); err != nil || timing == 0 {
+			return err
+		}
 	}
 	if len(s.t.tc.Cutoffs) > 0 && s.withholds(key, cells) {
 		return nil
@@ -67,7 +71,7 @@ func (s *aggregateStage) Row(key, cells []byte) error {
 // withholds reports whether a row is the result of an incomplete window, and would stay as its final one. It leaves a
 // malformed row to decode.
 func (s *aggregateStage) withholds(key, cells []byte) bool {
-	if s.of.Emit != plan.EmitCloses && !s.expires {
+	if s.of.Emit != plan.EmitCloses && !s.expires && !s.of.EmitsOnTime() {
 		return false
 	}
 	if s.fixed == nil {

@@ -89,7 +89,7 @@ func Read(
 		s := step{exchange: e}
 		switch rows := e.Rows(); {
 		case e.HasTimeWindows() && rows.Emit&plan.EmitCloses == 0 && !rows.HidesOpen: // nothing happens when they close
-		case e.HasTimeWindows() && p.InSQL && rows.Emit&plan.EmitUpdates != 0: // its readers have the open windows
+		case e.HasTimeWindows() && p.InSQL && rows.Emit&(plan.EmitUpdates|plan.OmitEarly) == plan.EmitUpdates: // its readers have the open windows
 		case e.HasTimeWindows() && rows.Schema.Window != nil:
 			s.delays = true
 			s.isInOrder = true

@@ -83,8 +83,8 @@ func (p *Program) LoadCarry(ctx context.Context, db Store, snap *txstate.Snapsho
 	return c, err
 }
 
-// FirstEnd returns the earliest end of an open window of st. It returns Never if no window is open, or if st does not
-// emit its windows when they close.
+// FirstEnd returns the earliest time at which an open window of st ends or closes. It returns Never if no window is
+// open, or if st does not emit its windows when they close.
 func (c Carry) FirstEnd(st *plan.State) int64 {
 	if st.Emit&plan.EmitCloses == 0 {
 		return Never

@@ -30,18 +30,18 @@ func goesByDeltas(e *plan.Exchange) bool {
 	return emitsCloses(e) || folds && fold.State.HidesOpen
 }
 
-// closingWindows lists the encoded starts of the windows that end at or before mark, earliest first. It considers the
+// closingWindows lists the encoded starts of the windows that close at or before mark, earliest first. It considers the
 // windows that the previous batch left open and those in starts, which the batch writes to. It adds to starts.
 func closingWindows(st *plan.State, mark int64, closed map[string]int64, starts map[string]struct{}) [][]byte {
 	name, win := st.Schema.Name, st.Schema.Window
 	for start, at := range closed { // order: sorted below
-		if at == 0 && endOf(win, name, start) <= mark {
+		if isOpen(at) && closingOf(win, name, start) <= mark {
 			starts[start] = struct{}{}
 		}
 	}
 	var all [][]byte
 	for _, start := range slices.Sorted(maps.Keys(starts)) {
-		if endOf(win, name, start) <= mark {
+		if closingOf(win, name, start) <= mark {
 			all = append(all, []byte(start))
 		}
 	}
@@ -125,6 +125,9 @@ func (w *shardWorker) closeRange(ctx context.Context, keys KeySpan, own []state.
 		}
 		if rows, err = w.applyToClosing(rows, within(own, keys.From, to)); err != nil {
 			return err
+		}
+		if st := w.exchange.OwnState(); emitsOnTime(st) {
+			w.markTimings(st, rows)
 		}
 		for i := range rows {
 			w.mem.size += len(rows[i].Key) + len(rows[i].Value)
@@ -264,9 +267,13 @@ func (w *shardWorker) resolveOperands(rows, operands []state.Write) (_ []state.W
 
 func (w *shardWorker) sendClosed(all pieces) error {
 	w.frame.context.Final = true
+	emit := w.emit
+	if emitsOnTime(w.exchange.OwnState()) {
+		emit = w.emitMarked
+	}
 	for rows, err := range all {
 		for i := 0; i < len(rows) && err == nil; i++ {
-			err = w.emit(rows[i].Key, rows[i].Value)
+			err = emit(rows[i].Key, rows[i].Value)
 		}
 		if err != nil {
 			return err

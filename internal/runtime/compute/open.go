@@ -65,15 +65,15 @@ func (h Head) openWindows(st *plan.State, horizon watermark.Horizon) OpenState {
 	}
 	for key, closed := range h.windows[o.Name].closedAt { // order: counts and maxima
 		start := startOf(o.Name, key)
-		end := st.Schema.Window.End(start)
-		if closed != 0 || end <= clock || end == Never {
+		closes := st.Schema.Window.ClosingTime(start)
+		if !isOpen(closed) || closes <= clock || closes == Never {
 			continue
 		}
-		o.add(1, end)
-		if horizon.IsFutureWindow(start, end) {
+		o.add(1, closes)
+		if horizon.IsFutureWindow(start, st.Schema.Window.End(start)) {
 			o.Future++
 		} else {
-			o.Drained = max(o.Drained, end)
+			o.Drained = max(o.Drained, closes)
 		}
 	}
 	return o

@@ -376,6 +376,7 @@ type merging struct {
 func (w *shardWorker) mergeKeys(ctx context.Context, m merging, out *shardOutput) error {
 	emits := w.sends && (m.state == nil || m.state.Emit&plan.EmitUpdates != 0)
 	deletes := emits && m.state != nil && m.state.Emit&plan.EmitDeletes != 0 && !m.custom
+	hasTimings := emitsOnTime(m.state)
 	for i := 0; i < w.sorted.Len() || w.sorted.More(); {
 		if i == w.sorted.Len() {
 			if err := w.nextPiece(); err != nil {
@@ -417,10 +418,15 @@ func (w *shardWorker) mergeKeys(ctx context.Context, m merging, out *shardOutput
 			}
 			row = value
 		}
-		if emits && row != nil || deletes {
-			if err := w.emit(key, row); err != nil {
-				return err
-			}
+		switch {
+		case !deletes && (!emits || row == nil):
+		case hasTimings:
+			err = w.emitChange(m.state, key, row)
+		default:
+			err = w.emit(key, row)
+		}
+		if err != nil {
+			return err
 		}
 		i = j
 	}

@@ -16,6 +16,7 @@ type Bounds struct {
 	Number       int       // the index of the exchange in Plan.Exchanges
 	Closing      [][]byte  // the encoded starts of the windows to emit
 	ClosingSpans []KeySpan // the key ranges of those windows
+	Unchanged    [][]byte  // those of Closing that close with the rows that plan.EmitOnTime has sent before
 	Now          int64     // the operator's clock
 	Horizon      int64     // see plan.ShardLoad
 }
@@ -49,7 +50,16 @@ func (p *Program) StepAhead(current *Step, i int, tasks []Task) Step {
 	}
 	if emitsCloses(e) {
 		known := prior.windows[st.Schema.Name].closedAt
-		step.Closing = closingWindows(st, p.operatorClock(j, st, prior.Times), known, written)
+		clock := p.operatorClock(j, st, prior.Times)
+		if emitsOnTime(st) {
+			step.Now = clock
+			step.findDue(st, known, written)
+			if len(step.Closing) > 1 {
+				known = withWritten(known, written)
+			}
+		} else {
+			step.Closing = closingWindows(st, clock, known, written)
+		}
 		if neverDrops(st.Schema.Window) {
 			step.ClosingSpans = consecutiveSpans(st, step.Closing)
 		} else {

@@ -36,19 +36,35 @@ type windowSet map[string]stateWindows
 
 // stateWindows are the windows of one state. The zero value has none.
 type stateWindows struct {
-	// closedAt holds, by encoded start, the batch time at which each window closed: milliseconds since 1970, or 0 while
-	// it is open. It lacks the closed windows of a state that never drops them.
+	// closedAt holds, by encoded start, the batch time at which each window closed: milliseconds since 1970, or 0 or
+	// hasEnded while it is open. It lacks the closed windows of a state that never drops them.
 	closedAt map[string]int64
 	// These spare a batch from reading closedAt. They are Never if there is no such window.
-	earliestEnd  int64 // the earliest end of an open window
+	earliestEnd  int64 // the earliest time at which an open window ends or closes
 	earliestDrop int64 // the earliest time at which a closed window is dropped, in milliseconds
+}
+
+// hasEnded is the stateWindows.closedAt of a window that plan.EmitOnTime has sent, and that is open for its allowed
+// lateness. Its row in windowsState is endedRow.
+const hasEnded = -1
+
+const endedRow = "\x00\x01"
+
+func isOpen(closedAt int64) bool { return closedAt <= 0 }
+
+// dueTime returns the clock at which an open window is next emitted, or closes.
+func dueTime(st *plan.State, start string, closedAt int64) int64 {
+	if closedAt != hasEnded && emitsOnTime(st) {
+		return endOf(st.Schema.Window, st.Schema.Name, start)
+	}
+	return closingOf(st.Schema.Window, st.Schema.Name, start)
 }
 
 func newStateWindows(st *plan.State, closedAt map[string]int64) stateWindows {
 	w := stateWindows{closedAt: closedAt, earliestEnd: Never, earliestDrop: Never}
 	for start, closed := range closedAt { // order: minima
-		if closed == 0 {
-			w.earliestEnd = min(w.earliestEnd, endOf(st.Schema.Window, st.Schema.Name, start))
+		if isOpen(closed) {
+			w.earliestEnd = min(w.earliestEnd, dueTime(st, start, closed))
 		} else {
 			w.earliestDrop = min(w.earliestDrop, dropTime(st.Schema.Window, closed))
 		}
@@ -68,7 +84,7 @@ func dropTime(w *state.Window, closed int64) int64 {
 	return closed + w.Retention/int64(time.Millisecond)
 }
 
-// firstEnd returns the earliest end of an open window, or Never.
+// firstEnd returns the earliest time at which an open window ends or closes, or Never.
 func (w stateWindows) firstEnd() int64 {
 	if w.closedAt == nil {
 		return Never
@@ -108,7 +124,7 @@ func windowsIn(ctx context.Context, snap *pebblestate.Snapshot, states []*plan.S
 		if stored[name] == nil {
 			stored[name] = map[string]int64{}
 		}
-		if closed == 0 || needsClosed[name] {
+		if isOpen(closed) || needsClosed[name] {
 			stored[name][start] = closed
 		}
 	}
@@ -147,7 +163,7 @@ func OpenWindowsIn(
 		w := windows[name]
 		open := UnclosedWindows{FirstEnd: w.firstEnd()}
 		for key, closed := range w.closedAt { // order: counts
-			if closed != 0 {
+			if !isOpen(closed) {
 				continue
 			}
 			open.Count++
@@ -167,7 +183,7 @@ func OpenWindowsIn(
 // closed. That is zero if it is open.
 func WindowOf(key, val []byte) (start []byte, closedAt time.Time, _ error) {
 	_, encoded, closed, err := decodeWindow(key, val)
-	if closed != 0 {
+	if !isOpen(closed) {
 		closedAt = time.UnixMilli(closed)
 	}
 	return []byte(encoded), closedAt, err
@@ -184,8 +200,12 @@ func decodeWindow(key, val []byte) (name, start string, closed int64, err error)
 		return "", "", 0, err
 	}
 	ms, size := binary.Uvarint(val)
-	if n.Kind() != value.String || at.Kind() != value.Time || len(behind) > 0 || size != len(val) || ms > math.MaxInt64 {
+	isEnded := string(val) == endedRow
+	if n.Kind() != value.String || at.Kind() != value.Time || len(behind) > 0 || size != len(val) && !isEnded || ms > math.MaxInt64 {
 		return "", "", 0, errors.New("not a valid window")
+	}
+	if isEnded {
+		return n.Str(), string(rest), hasEnded, nil
 	}
 	return n.Str(), string(rest), int64(ms), nil
 }
@@ -234,30 +254,41 @@ func (p *Program) advanceWindows(res *Result, st *plan.State, before map[string]
 	}
 	put := func(start string, closed int64) {
 		closedAt[start] = closed
-		write(start, binary.AppendUvarint(nil, uint64(closed)))
+		if closed == hasEnded {
+			write(start, []byte(endedRow))
+		} else {
+			write(start, binary.AppendUvarint(nil, uint64(closed)))
+		}
 	}
 	written := startsOf(res.SetOf(name))
 	for _, start := range res.starts[name] {
 		written[start] = struct{}{}
 	}
 	for start := range written { // order: each window by itself
-		if closed, ok := closedAt[start]; !ok || closed != 0 && st.Emit&plan.EmitCloses != 0 {
+		closed, isKnown := closedAt[start]
+		reopens := !isOpen(closed) && st.Emit&plan.EmitCloses != 0
+		isUnsent := closed == hasEnded && (!emitsOnTime(st) || endOf(win, name, start) > clock)
+		if !isKnown || reopens || isUnsent {
 			put(start, 0)
 		}
 	}
 	var due []string
 	for start, closed := range closedAt { // order: sorted below
 		_, used := written[start]
-		closes := closed == 0 && endOf(win, name, start) <= clock
-		expires := closed != 0 && !used && dropTime(win, closed) <= now
-		if closes || expires {
+		isDue := isOpen(closed) && dueTime(st, start, closed) <= clock
+		expires := !isOpen(closed) && !used && dropTime(win, closed) <= now
+		if isDue || expires {
 			due = append(due, start)
 		}
 	}
 	slices.Sort(due)
 	var drop [][]byte
 	for _, start := range due {
-		if closedAt[start] == 0 {
+		if closedAt[start] == 0 && win.AllowedLateness > 0 && closingOf(win, name, start) > clock {
+			put(start, hasEnded)
+			continue
+		}
+		if isOpen(closedAt[start]) {
 			put(start, now)
 			if neverDrops(win) {
 				delete(closedAt, start)
@@ -300,6 +331,9 @@ func startsOf(set *state.WriteSet) map[string]struct{} {
 
 // endOf is where the window with an encoded start ends.
 func endOf(w *state.Window, name, start string) int64 { return w.End(startOf(name, start)) }
+
+// closingOf returns the time at which the window with an encoded start closes.
+func closingOf(w *state.Window, name, start string) int64 { return w.ClosingTime(startOf(name, start)) }
 
 // startOf decodes the start of a window of the named state.
 func startOf(name, start string) int64 {

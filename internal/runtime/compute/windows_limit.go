@@ -64,15 +64,14 @@ func countWindows(st *plan.State, before, after Carry, horizon watermark.Horizon
 	mark := after.Times.Least(st.TimeSources)
 	was := before.windows[name].closedAt
 	for key, closed := range after.windows[name].closedAt { // order: counts
-		if closed != 0 {
+		if !isOpen(closed) {
 			continue
 		}
 		start := startOf(name, key)
-		end := st.Schema.Window.End(start)
-		if end <= mark {
+		if st.Schema.Window.ClosingTime(start) <= mark {
 			continue
 		}
-		isFuture := horizon.IsFutureWindow(start, end)
+		isFuture := horizon.IsFutureWindow(start, st.Schema.Window.End(start))
 		open.add(isFuture)
 		if _, isKnown := was[key]; !isKnown {
 			added.add(isFuture)

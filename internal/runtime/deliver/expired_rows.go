@@ -29,7 +29,7 @@ func (c *Targets) keepExpired(ctx context.Context, r *sink.Refill, head compute.
 		return nil
 	}
 	e := c.cfg.Plan.Exchanges[at]
-	clock := c.latestClock(e.OwnState(), head.Clock, head.Times.Watermarks(c.cfg.Plan))
+	clock := c.latestClock(e, head.Clock, head.Times.Watermarks(c.cfg.Plan))
 	if clock == txstate.NoTime {
 		return nil
 	}
@@ -50,7 +50,7 @@ func (c *Targets) keepExpired(ctx context.Context, r *sink.Refill, head compute.
 			if err != nil {
 				return err
 			}
-			clock = c.latestClock(e.OwnState(), entry.Time, entry.Watermarks)
+			clock = c.latestClock(e, entry.Time, entry.Watermarks)
 		}
 	}
 	if clock != txstate.NoTime {
@@ -61,7 +61,8 @@ func (c *Targets) keepExpired(ctx context.Context, r *sink.Refill, head compute.
 
 // latestClock returns the time up to which the windows of a state may have closed, or txstate.NoTime. It takes the latest
 // of its watermarks, because a source that is added holds the state's own watermark back.
-func (c *Targets) latestClock(st *plan.State, batchTime time.Time, marks []txstate.Watermark) int64 {
+func (c *Targets) latestClock(e *plan.Exchange, batchTime time.Time, marks []txstate.Watermark) int64 {
+	st := e.OwnState()
 	if st.Clock == plan.ClockBatch {
 		return batchTime.UnixNano()
 	}
@@ -71,7 +72,7 @@ func (c *Targets) latestClock(st *plan.State, batchTime time.Time, marks []txsta
 			latest = max(latest, mark.Time)
 		}
 	}
-	return latest
+	return int64(plan.Watermark(latest).Less(time.Duration(e.Rows().AllowedLateness)))
 }
 
 // earliestBounds returns the earliest start of the stored windows of a state and, for sessions, their earliest end. Each

@@ -66,9 +66,10 @@ func (c *Targets) closedUntil(ctx context.Context, e *plan.Exchange) (int64, err
 		}
 	}
 	own := watermark.Restore(c.cfg.Plan, nil, &last).Least(e.OwnState().TimeSources)
+	own = int64(plan.Watermark(own).Less(time.Duration(e.Rows().AllowedLateness)))
 	// An added source holds the watermark back, so windows may have expired up to the earliest one that is stored.
 	stored, _, err := earliestBounds(ctx, snap, e.Rows())
-	return max(own, min(stored, c.latestClock(e.OwnState(), last.Time, last.Watermarks))), err
+	return max(own, min(stored, c.latestClock(e, last.Time, last.Watermarks))), err
 }
 
 // keysBefore returns the test for the key of a record whose window may have closed. column and earliest are as in

@@ -79,6 +79,10 @@ func leadOfInput(e *plan.Exchange, earlier []int64) (lead int64) {
 
 // delayOf returns how far the watermark may have to pass the time of a row until an exchange has released its results.
 func delayOf(e *plan.Exchange) int64 {
+	return plus(delayUntilEnd(e), e.Rows().AllowedLateness)
+}
+
+func delayUntilEnd(e *plan.Exchange) int64 {
 	own, rows := e.OwnState(), e.Rows()
 	switch w := rows.Schema.Window; {
 	case own.UserTimers:

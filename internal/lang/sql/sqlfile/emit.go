@@ -2,14 +2,51 @@ package sqlfile
 
 import (
 	"slices"
+	"time"
 
+	"github.com/tridentd/tridentd/internal/lang/setting"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
 )
 
 // Emit is the option of a materialized view or a sink that asks for final results, or for the updates of open windows.
 const Emit = "emit"
 
+// allowedLateness is the option that lets late rows correct the windows of a view or a sink.
+const allowedLateness = "allowed_lateness"
+
+// EmitOptions lists the options that say when a materialized view or a sink gets its results.
+func EmitOptions() []string { return []string{Emit, allowedLateness} }
+
 func isEmit(o Option) bool { return o.Name() == Emit }
+
+// readEmitOptions gives a view or a sink what its EmitOptions ask for.
+func (r *reader) readEmitOptions(rel *sqlquery.Relation, options []Option) {
+	r.readEmit(rel, options)
+	rel.Panes.AllowedLateness, _ = r.readPaneOption(rel, options, allowedLateness)
+}
+
+// readPaneOption returns the duration of an option that implies emit = 'updates', and whether it is validly set.
+func (r *reader) readPaneOption(rel *sqlquery.Relation, options []Option, name string) (_ time.Duration, isSet bool) {
+	i := slices.IndexFunc(options, func(o Option) bool { return o.Name() == name })
+	if i < 0 {
+		return 0, false
+	}
+	values := options[i].Values
+	d, err := setting.ParseDuration(values[0].Text)
+	switch {
+	case len(values) > 1:
+		r.errorf(values[1].At, "remove one of them", "%s is set twice", name)
+	case err != nil:
+		r.errorf(values[0].At, "write a duration such as '1h'", "%s cannot be %q: %v", name, values[0].Text, err)
+	case rel.Final:
+		r.errorf(options[i].At, "set emit = 'updates', or remove "+name,
+			"%s gives a window several results, but emit = 'final' allows only one", name)
+	default:
+		rel.Updates = true
+		return d, true
+	}
+	return 0, false
+}
 
 // readEmit gives a view or a sink what its option Emit asks for.
 func (r *reader) readEmit(rel *sqlquery.Relation, options []Option) {

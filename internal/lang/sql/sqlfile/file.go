@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/sqlc-dev/oliphant/ast"
 
@@ -418,15 +419,15 @@ func (r *reader) createAs(s *ast.CreateTableAsStmt) {
 	rel := r.relation(s.Into.Rel, s.Query, s.Into.ColNames)
 	q := &Query{Name: rel.Name, At: rel.At, Options: r.options(s.Into.Options), relation: rel}
 	rel.Materialized = s.Objtype == ast.ObjectType_OBJECT_MATVIEW
-	r.readEmit(rel, q.Options)
-	ofViews := []string{Emit, "timeout", IgnoreDrift}
+	r.readEmitOptions(rel, q.Options)
+	ofViews := append(EmitOptions(), "timeout", IgnoreDrift)
 	other := slices.IndexFunc(q.Options, func(o Option) bool { return !slices.Contains(ofViews, o.Name()) })
 	switch {
 	case s.Into.SkipData && !rel.Materialized: // a dump fills its materialized views later
 		r.errorf(rel.At, "remove it", "WITH NO DATA is not supported")
 	case rel.Materialized && other >= 0:
 		r.errorf(q.Options[other].At, "to write its rows elsewhere: CREATE TABLE copy WITH (...) AS SELECT * FROM "+rel.Name,
-			"a materialized view takes only the options timeout, emit and %s", IgnoreDrift)
+			"a materialized view takes only the options timeout, %s and %s", strings.Join(EmitOptions(), ", "), IgnoreDrift)
 	case !rel.Materialized:
 		rel.Unreadable, rel.KeepsBytes = isSink, r.writesBytes(q.Options)
 	}
@@ -468,7 +469,7 @@ func (r *reader) insert(s *ast.InsertStmt) {
 		Columns: t.Columns, Key: t.Key, Misread: t.Misread,
 	}
 	rel.KeepsBytes = r.writesBytes(t.Options)
-	r.readEmit(rel, t.Options)
+	r.readEmitOptions(rel, t.Options)
 	if s.WithClause != nil {
 		rel.Select = &ast.SelectStmt{
 			WithClause: s.WithClause, Op: ast.SetOperation_SETOP_NONE,

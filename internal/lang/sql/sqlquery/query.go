@@ -59,10 +59,11 @@ type Relation struct {
 	Aliases      []string        // rename the first results
 	SearchPath   []string        // for the names in Select: see sqlexpr.Binder
 	Materialized bool
-	Plain        bool // it is a view that is not materialized
-	Final        bool // see algebra.Node.Final
-	Updates      bool // see algebra.Node.Updates
-	Separate     bool // see plan.Choices.Separate
+	Plain        bool          // it is a view that is not materialized
+	Final        bool          // see algebra.Node.Final
+	Updates      bool          // see algebra.Node.Updates
+	Panes        algebra.Panes // needs Updates
+	Separate     bool          // see plan.Choices.Separate
 	// KeepsBytes is for a sink whose columns hold bytes. Otherwise a bytea is written as text.
 	KeepsBytes bool
 
@@ -297,6 +298,7 @@ func (b *binder) stored(r *Relation, result relation) relation {
 	result.node = &algebra.Node{Op: algebra.View, Name: r.Name, In: []*algebra.Node{result.node}, Columns: [][]algebra.ID{values, shown}}
 	result.node.Final = r.Final
 	result.node.Updates = r.Updates
+	result.node.Panes = r.Panes
 	return result
 }
 

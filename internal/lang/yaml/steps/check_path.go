@@ -114,6 +114,9 @@ func (c *typeChecker) needsTime(what string, st *stepDecl, p *path) {
 		case op.Windows == nil:
 			c.Add(st.at, "put a window before that aggregate, or use batch time",
 				"%s needs event time, and the rows of %s have none: its aggregate has no window", what, x.Stream)
+		case op.Windows.HasLateness():
+			c.Add(st.at, "compute both from the source, or group by an expression of window_start without a window",
+				"%s needs event time, and the rows of %s have none: its windows have an allowed lateness", what, x.Stream)
 		default:
 			c.Add(st.at, "",
 				"%s needs event time, and the rows of %s have none: its windows do not use event time", what, x.Stream)

@@ -62,7 +62,7 @@ func aggregateKind() stepKind {
 			},
 			{
 				Name: "emit", Kind: setting.Enum, Of: "aggregate", Enum: []string{"closed", "updates"},
-				Default: "closed with windows, updates without",
+				Default: "closed with windows, updates without them or with `allowed_lateness`",
 				Doc: "What downstream streams receive: `closed`, each window's rows when it closes; `updates`, " +
 					"each batch's changed rows, as an [updating stream](../guide/updating-streams.md).",
 			},
@@ -174,12 +174,13 @@ func (s *aggregateStep) describe(x *stages.Operator) string {
 		how = "written as merge operands"
 	}
 	sent := ""
-	switch a.Emit {
-	case plan.EmitCloses:
+	switch {
+	case a.EmitsOnTime():
+		sent = "; rows are sent on when their windows end, and when they are corrected"
+	case a.Emit == plan.EmitCloses:
 		sent = "; rows are sent on when their windows close"
-	case plan.EmitUpdates:
+	case a.Emit == plan.EmitUpdates:
 		sent = "; rows that change are sent on"
-	default:
 	}
 	return pipeline.DescribeState(x, how, sent)
 }
@@ -338,6 +339,7 @@ func (s *aggregateStep) checkEmit(c *typeChecker) {
 		c.Add(s.emit.At, "", "emit: closed needs a window")
 	case s.emit != nil && a.Emit == 0:
 		c.Add(s.emit.At, "", "no stream begins at %s", s.stream.name)
+	case s.emit == nil && a.Windows.HasLateness():
 	case s.emit.Str() != "updates" && a.Emit != 0 && a.Windows != nil:
 		a.Emit = plan.EmitCloses
 	}

@@ -3,6 +3,7 @@ package steps
 import (
 	"cmp"
 	"strconv"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/lang/diag"
 	"github.com/tridentd/tridentd/internal/lang/setting"
@@ -75,6 +76,11 @@ func windowField() *setting.Field {
 					"only.",
 			},
 			{
+				Name: "allowed_lateness", Kind: setting.Duration, Default: "0s", Example: "allowed_lateness: 1h",
+				Doc: "How long after its end a window closes, in event time. Its results are emitted at its end, and late " +
+					"rows correct them until it closes. They have no event time. Changing this needs a rebuild.",
+			},
+			{
 				Name: "retention", Kind: setting.Duration, Min: 1,
 				Default: "unlimited, or 7d if a sink or a state receives all results",
 				Doc:     "How long closed windows are kept, in batch time (event time for sessions).",
@@ -121,6 +127,9 @@ func (s *windowStep) definition() string {
 	if n := s.n.Get("by"); n.Str() == "batch" {
 		text += " by batch time"
 	}
+	if d := s.allowedLateness(); d > 0 {
+		text += " allowed lateness " + d.String()
+	}
 	return text
 }
 
@@ -136,6 +145,13 @@ func (s *windowStep) text() string {
 		text += " hides open"
 	}
 	return text
+}
+
+func (s *windowStep) allowedLateness() time.Duration {
+	if n := s.n.Get("allowed_lateness"); n != nil {
+		return n.Duration
+	}
+	return 0
 }
 
 func (s *windowStep) hidesOpen() bool {
@@ -158,6 +174,10 @@ func (s *windowStep) check(c *typeChecker, p *path) {
 		return
 	}
 	p.window, s.windows = s, &plan.Windows{Shape: shape, Retention: s.retention(c.m), HidesOpen: s.hidesOpen()}
+	s.windows.AllowedLateness = s.allowedLateness()
+	if err := s.windows.CheckLateness(); err != nil {
+		c.Add(s.n.Get("allowed_lateness").KeyAt, "remove allowed_lateness", "%v", err)
+	}
 	if s.windows.ByEventTime() {
 		c.needsTime("a window", s.stepDecl, p)
 	} else if late := s.lates[0]; late != nil {

@@ -1,0 +1,71 @@
+package plan
+
+import (
+	"errors"
+	"math"
+	"time"
+
+	"github.com/tridentd/tridentd/window"
+)
+
+// A window ends when its clock reaches its end, and closes an allowed lateness after that. In between it still takes
+// rows. See docs/adr/0080-a-window-ends-before-it-closes.md.
+
+// CheckLateness returns why the windows cannot have their AllowedLateness, or nil.
+func (w *Windows) CheckLateness() error {
+	switch {
+	case w.AllowedLateness == 0:
+		return nil
+	case w.AllowedLateness < 0:
+		return errors.New("the allowed lateness is negative")
+	case !w.ByEventTime():
+		return errors.New("an allowed lateness needs windows in event time, because nothing is late for others")
+	case w.HidesOpen:
+		return errors.New("windows that are hidden while they are open cannot have an allowed lateness")
+	}
+	return nil
+}
+
+// HasLateness reports whether the windows have an allowed lateness. It is false for nil.
+func (w *Windows) HasLateness() bool { return w != nil && w.AllowedLateness > 0 }
+
+// TimesResults reports whether the results have an event time. With an allowed lateness they have none, because they can
+// change after the windows downstream have closed. It is false for nil.
+func (w *Windows) TimesResults() bool { return w.ByEventTime() && !w.HasLateness() }
+
+// Updates returns the Emit for a reader of the updates of an aggregate. w may be nil.
+func (w *Windows) Updates() Emit {
+	if !w.HasLateness() {
+		return EmitUpdates
+	}
+	return EmitUpdates | EmitCloses | EmitOnTime | OmitEarly
+}
+
+// Closing returns the watermark by which the windows close, given that of their sources. w may be nil.
+func (w *Windows) Closing(mark Watermark) Watermark {
+	if !w.HasLateness() {
+		return mark
+	}
+	return mark.Less(w.AllowedLateness)
+}
+
+// Less returns the watermark that is d earlier. d must not be negative.
+func (w Watermark) Less(d time.Duration) Watermark {
+	return Watermark(max(int64(w), math.MinInt64+int64(d)) - int64(d))
+}
+
+// LatenessNote follows a cause that ends in a watermark from which an allowed lateness has been subtracted.
+func LatenessNote(allowed time.Duration) string {
+	if allowed == 0 {
+		return ""
+	}
+	return " (after subtracting the allowed lateness of " + Duration(allowed) + ")"
+}
+
+// Omits reports whether results with a timing are left out.
+func (e Emit) Omits(t window.Timing) bool { return t == window.Early && e&OmitEarly != 0 }
+
+// ClosedCause is Watermark.ClosedCause for a result of Closing.
+func (w *Windows) ClosedCause(mark Watermark, start, at int64) string {
+	return mark.ClosedCause(start, at) + LatenessNote(w.AllowedLateness)
+}
