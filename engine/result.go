@@ -90,13 +90,56 @@ func Updates[R any, K comparable](s *State[K]) Stream[Result[K, R]] {
 // a new source holds the watermark back and a batch writes to a closed tumbling or sliding window, that window closes
 // again and its rows are emitted again.
 func Closed[R any, K comparable](s *State[K]) Stream[Result[K, R]] {
-	if s.exchange != nil && s.keyed == nil && s.exchange.OwnState().Schema.Window == nil {
-		s.p.errorf("Closed: state %s has no windows; use Updates", s.name)
+	s.checkCloses("Closed")
+	return results[R](s, "closed windows of", plan.EmitCloses)
+}
+
+// Pane is a result of a window, with its timing.
+type Pane[K comparable, R any] struct {
+	Window Span
+	Key    K
+	Value  R
+	Timing window.Timing
+}
+
+// Panes emits what [Updates] emits for a state with windows, and says whether each result is early, on time or corrected.
+// When a window closes, it emits each of its rows as final, even if the value has not changed. Only windows with an
+// [AllowedLateness] have results that are on time or corrected.
+func Panes[R any, K comparable](s *State[K]) Stream[Pane[K, R]] {
+	s.checkCloses("Panes")
+	all := results[R](s, "panes of", plan.EmitUpdates|plan.EmitCloses)
+	out := derive[Pane[K, R]](all)
+	out.trail.passesAll = true
+	attach(all, func(b *builder) push[Result[K, R]] {
+		next := consumersOf(out, b)
+		return func(rc *rec, r Result[K, R]) { next(rc, Pane[K, R]{r.Window, r.Key, r.Value, rc.timing}) }
+	})
+	return out
+}
+
+// checkCloses reports a reader of closed windows if the state has none.
+func (s *stateRows) checkCloses(reader string) {
+	if s.exchange != nil && s.windows == nil {
+		s.p.errorf("%s: state %s has no windows; use Updates", reader, s.name)
 	}
 	if s.neverCloses {
-		s.p.errorf("Closed: the count windows of state %s never close, because their rows can change; use FromState", s.name)
+		s.p.errorf("%s: the count windows of state %s never close, because their rows can change; use FromState", reader, s.name)
 	}
-	return results[R](s, "closed windows of", plan.EmitCloses)
+}
+
+// isResult reports whether a row goes to a stream of the given kinds of results.
+func (r *stateRow) isResult(kind plan.Emit) bool {
+	isFinal := r.kind == keyedwindow.Final
+	isUpdate := r.kind == keyedwindow.Update || isFinal && r.timing != 0
+	return r.cells != nil && (isFinal && kind&plan.EmitCloses != 0 || isUpdate && kind&plan.EmitUpdates != 0)
+}
+
+// paneTiming returns the Pane.Timing of a result.
+func (r *stateRow) paneTiming() window.Timing {
+	if r.kind == keyedwindow.Final {
+		return window.Final
+	}
+	return max(r.timing, window.Early)
 }
 
 func results[R any, K comparable](s *State[K], what string, kind plan.Emit) Stream[Result[K, R]] {
@@ -125,10 +168,7 @@ func results[R any, K comparable](s *State[K], what string, kind plan.Emit) Stre
 	s.stage(step)
 	out.trail.state = s.name
 	out.trail.passesAll = true
-	rowKind := keyedwindow.Update
-	if kind == plan.EmitCloses {
-		rowKind = keyedwindow.Final
-	} else {
+	if kind != plan.EmitCloses {
 		out.trail.updatesOf = s.name
 		p.report.dependsOnBatches(&step, perBatchEvents)
 	}
@@ -139,10 +179,10 @@ func results[R any, K comparable](s *State[K], what string, kind plan.Emit) Stre
 			panic(err) // the same call succeeded above
 		}
 		return func(rc *rec, row stateRow) {
-			isWanted := row.kind == rowKind || rowKind == keyedwindow.Update && row.timing != 0
-			if !isWanted || row.cells == nil || s.withholds(rc, row) { // deletes are for FromState
+			if !row.isResult(kind) || s.withholds(rc, row) {
 				return
 			}
+			rc.timing = row.paneTiming()
 			r := Result[K, R]{Window: row.span}
 			if r.Key, err = s.key.Decode(row.key); err == nil {
 				err = dec(row.cells, &r.Value)

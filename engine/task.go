@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/op/stamps"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
+	"github.com/tridentd/tridentd/window"
 )
 
 // rec describes the value that a chain is processing: a source record or, in a later stage, a row.
@@ -23,6 +24,7 @@ type rec struct {
 	time   int64 // event time in nanoseconds; txstate.NoTime if there is none
 	// mayBeLate is true for a row of a later stage whose event time comes from source records. It is false for the
 	// results of windows, which are never late.
+	timing    window.Timing // of the current row of a windowed state, for Panes
 	mayBeLate bool
 	from      *origin // the origin of a row that another task passed on unchanged; otherwise nil
 	wire      []byte  // the encoded value of that row

@@ -56,6 +56,12 @@ var (
 		NotIn: KeyedWindows, Instead: "use approx_count_distinct(), which is exact up to 128 values and estimates beyond that",
 	})
 
+	// WindowTiming is the window.Timing of an emitted result, as text. Its stored cell is always null.
+	WindowTiming = define(Func{
+		Name: "window_timing", NotIn: onlyPlanned,
+		result: func([]types.Type) types.Type { return types.Type{Type: vec.Type{Kind: vec.String}, Nullable: true} },
+	})
+
 	Lag = define(Func{
 		Name: "lag", Takes: []Class{Anything}, Constant: "n", Optional: true, result: orNull, Order: Arrival,
 		LooksBack: true, NotIn: Groups | KeyedWindows,

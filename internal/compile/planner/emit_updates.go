@@ -3,6 +3,7 @@ package planner
 import (
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 )
 
@@ -61,6 +62,7 @@ type UpdatesProblem uint8
 const (
 	LacksWindows   UpdatesProblem = iota // some of the rows come from no aggregate that shows open windows
 	FollowsWindows                       // an operator reads the results of windows
+	LacksTiming                          // an aggregate that shows no open windows calls window_timing
 )
 
 func (e *UpdatesError) Error() string { return e.Written.Text + " cannot work on open windows" }
@@ -68,10 +70,25 @@ func (e *UpdatesError) Error() string { return e.Written.Text + " cannot work on
 // checkUpdates returns an UpdatesError or a NotFinalError for a query that shows open windows, unless all its rows are
 // those of such windows, and all that the windows receive is final.
 func checkUpdates(root *node) error {
+	if at := misplacedTiming(root); at != nil {
+		return &UpdatesError{Problem: LacksTiming, Written: algebra.Construct{Text: "window_timing()", At: at.At}}
+	}
 	if !root.Updates && !ShowsOpenWindows(root) {
 		return nil
 	}
 	return checkRowsOfWindows(root.In[0], nil, root.Updates)
+}
+
+// misplacedTiming returns a call of window_timing in an aggregate that does not show open windows, or nil.
+func misplacedTiming(root *node) (found *algebra.Call) {
+	root.Contains(func(n *node) bool {
+		i := slices.IndexFunc(n.Calls, func(c algebra.Call) bool { return c.Fn == aggfunc.WindowTiming.Name })
+		if i >= 0 && !n.ShowsOpen {
+			found = &n.Calls[i]
+		}
+		return found != nil
+	})
+	return found
 }
 
 // checkRowsOfWindows is checkUpdates for a subtree. above has the nodes from its parent to the root.

@@ -154,7 +154,23 @@ func (a *Aggregate) Mergeable() bool {
 
 // EmitsOnTime reports whether the results are those of plan.EmitOnTime. Which of them have been emitted then does not
 // follow from the stored rows.
-func (a *Aggregate) EmitsOnTime() bool { return a.Emit == plan.EmitUpdates && a.Windows.HasLateness() }
+func (a *Aggregate) EmitsOnTime() bool { return a.Reasons()&plan.EmitOnTime != 0 }
+
+// Reasons returns Emit with all that the windows and the values add to it.
+func (a *Aggregate) Reasons() plan.Emit {
+	switch {
+	case a.Emit != plan.EmitUpdates:
+		return a.Emit
+	case a.Windows != nil && a.TimingValue() >= 0:
+		return a.Windows.Updates() | plan.EmitCloses | plan.EmitOnTime
+	}
+	return a.Windows.Updates()
+}
+
+// TimingValue returns the index in Values of aggfunc.WindowTiming, or -1.
+func (a *Aggregate) TimingValue() int {
+	return slices.IndexFunc(a.Values, func(v Value) bool { return v.Fn == aggfunc.WindowTiming.Name })
+}
 
 // Retracts reports whether an aggregate keeps what it needs to take rows back. With a TTL, count_distinct needs the
 // same, so that the values of a group expire with it. It also does in sessions, whose values must be united when

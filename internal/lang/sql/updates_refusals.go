@@ -12,6 +12,11 @@ import (
 func (s *script) reportNotUpdating(q *query, e *planner.UpdatesError) {
 	var r refusal
 	switch {
+	case e.Problem == planner.LacksTiming:
+		r = refusal{
+			e.Written.At, "window_timing() needs a GROUP BY of windows that can change",
+			"group by a window or a session, and set emit = 'updates' or allowed_lateness; or remove the call",
+		}
 	case e.Problem == planner.LacksWindows:
 		r = q.describeLackOfWindows(e)
 	case e.Written.Kind == algebra.KeyOfSink:

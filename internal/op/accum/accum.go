@@ -51,6 +51,7 @@ var registry = map[*aggfunc.Func]accumulators{
 	aggfunc.CollectDistinct: {nil, newDistinctList},
 	aggfunc.Mode:            {nil, newMode},
 	aggfunc.Percentiles:     {nil, newPercentiles},
+	aggfunc.WindowTiming:    {plain[nullAcc], newNull},
 }
 
 // NewGrouped returns the Grouped of a call whose arguments have the given kinds.

@@ -282,10 +282,7 @@ func AppendsOnly(x *stages.Operator, j *rel.Join) bool {
 
 // Persistent describes the state of an aggregate that has one.
 func Persistent(x *stages.Operator, a *rel.Aggregate) aggregate.Persistent {
-	emit := WithDeletes(x, a.Emit)
-	if a.Emit == plan.EmitUpdates {
-		emit |= a.Windows.Updates()
-	}
+	emit := WithDeletes(x, a.Reasons())
 	if a.Windows != nil && len(x.Followers) > 0 { // they forget the rows of closed windows
 		emit |= plan.EmitCloses
 	}

@@ -22,11 +22,17 @@ type aggregateStage struct {
 	key   []byte        // of a row of keyed windows, with its boundaries
 	// expires says that the readers of the results have rel.Exchange.Forgets. That is true of all or of none.
 	expires bool
+	// onTime and timingValue are rel.Aggregate.EmitsOnTime and TimingValue.
+	onTime      bool
+	timingValue int
 }
 
 func (c compiler) newAggregateStage(x *stages.Operator, a *rel.Aggregate) *aggregateStage {
 	expires := len(x.Followers) > 0 && x.Followers[0].Forgets
-	return &aggregateStage{stage: c.newStage(x), of: a, fixed: a.Windows.Fixed(), expires: expires}
+	return &aggregateStage{
+		stage: c.newStage(x), of: a, fixed: a.Windows.Fixed(), expires: expires,
+		onTime: a.EmitsOnTime(), timingValue: a.TimingValue(),
+	}
 }
 
 // Row implements plan.StageTask.
@@ -39,7 +45,7 @@ func (s *aggregateStage) Row(key, cells []byte) error {
 	deleted := cells == nil
 	final := s.t.tc.Final
 	timing := s.t.tc.Timing
-	if s.of.Windows.Keyed() && (len(s.exchange.Followers) > 0 || s.of.EmitsOnTime()) {
+	if s.of.Windows.Keyed() && (len(s.exchange.Followers) > 0 || s.onTime) {
 		row, err := keyedwindow.ReadRow(cells)
 		if err != nil {
 			return s.malformed(key, err)
@@ -49,6 +55,9 @@ func (s *aggregateStage) Row(key, cells []byte) error {
 		deleted = row.Kind == keyedwindow.Merged
 		final = row.Kind == keyedwindow.Final
 		timing = row.Timing
+	}
+	if final && s.timingValue >= 0 { // the row changes even if its other values do not
+		timing = window.Final
 	}
 	if final && s.of.Emit == plan.EmitUpdates {
 		if err := s.closed(own); err != nil || timing == 0 {
@@ -65,13 +74,16 @@ func (s *aggregateStage) Row(key, cells []byte) error {
 	if err := s.decode(key, cells); err != nil {
 		return s.malformed(key, err)
 	}
+	if s.timingValue >= 0 && timing != 0 {
+		s.values[len(s.values)-len(s.of.Values)+s.timingValue] = value.StringOf(timing.String())
+	}
 	return s.add(key, recordRef{}, identity)
 }
 
 // withholds reports whether a row is the result of an incomplete window, and would stay as its final one. It leaves a
 // malformed row to decode.
 func (s *aggregateStage) withholds(key, cells []byte) bool {
-	if s.of.Emit != plan.EmitCloses && !s.expires && !s.of.EmitsOnTime() {
+	if s.of.Emit != plan.EmitCloses && !s.expires && !s.onTime {
 		return false
 	}
 	if s.fixed == nil {

@@ -24,6 +24,8 @@ var elsewhere = map[string]string{
 	"engine.MultiJoin":      "TestSideOfAnotherJoin", "engine.At": "TestWindowQuery", "engine.Call": "ExampleCall",
 	"Ask": "TestAsk", "AskSnapshot": "TestQuery", "engine.UpdateByKey": "ExampleUpdateByKey",
 	"engine.UpdateInTimeOrder": "", // package backlog generates it
+	"engine.AllowedLateness":   "", // package backlog has TestLateRowsCorrectWindows
+	"engine.Panes":             "", // likewise
 	"engine.HideOpenWindows":   "", // package backlog generates it
 	"engine.AdvanceWhenIdle":   "", // package quiet runs it with a real clock
 	"engine.LoadAlongside":     "", // package e2e/kafka has TestLookedUpTablesAreLoadedFirst

@@ -7,6 +7,7 @@ import (
 
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/pgerror"
 	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -115,6 +116,11 @@ func (b *Binder) funcCall(n *ast.Node, s Scope) sqlfunc.Value {
 		return spelledAs(s.Window(call), spellCall(call)+" OVER (…)")
 	case b.IsAggregate(name):
 		return spelledAs(s.Aggregate(call), spellCall(call))
+	case name == aggfunc.WindowTiming.Name && !own:
+		if v, ok := s.Other(n); ok {
+			return v
+		}
+		return b.Errorf(pgerror.FeatureNotSupported, at, "", "%s() is not allowed here", name)
 	case b.IsSetReturning(name):
 		if v, ok := s.Other(n); ok {
 			return v

@@ -325,6 +325,8 @@ func (s *scope) Other(n *ast.Node) (sqlfunc.Value, bool) {
 	switch {
 	case n.GetGroupingFunc() != nil && s.groups != nil:
 		return s.groups.mask(n.GetGroupingFunc()), true
+	case s.isWindowTiming(n.GetFuncCall()):
+		return s.windowTiming(n.GetFuncCall()), true
 	case n.GetFuncCall() == nil || s.sets == nil:
 		return sqlfunc.Value{}, false
 	}

@@ -66,6 +66,11 @@ func aggregateKind() stepKind {
 				Doc: "What downstream streams receive: `closed`, each window's rows when it closes; `updates`, " +
 					"each batch's changed rows, as an [updating stream](../guide/updating-streams.md).",
 			},
+			{
+				Name: "timing", Kind: setting.Name, Of: "aggregate", Default: "none", Example: "timing: status",
+				Doc: "Adds a field of this name to the updates of time windows. It is `early`, `on_time`, `corrected` or " +
+					"`final`, so each row is emitted once more when its window closes. In the state, it is null.",
+			},
 		}, decl.TTLFields("aggregate")...),
 		role: roleState, fallible: true,
 		parse: func(b *modeler, st *stepDecl, step *setting.Node) stepOp {
@@ -76,6 +81,7 @@ func aggregateKind() stepKind {
 			}
 			a := b.aggregate(st)
 			a.emit, a.ttl = step.Get("emit"), decl.TTLOf(step)
+			a.timing = step.Get("timing")
 			return a
 		},
 	}
@@ -98,8 +104,9 @@ func batchAggregateKind() stepKind {
 // aggregateStep is an aggregate or a batch_aggregate.
 type aggregateStep struct {
 	*stepDecl
-	emit *setting.Node
-	ttl  decl.TTL
+	emit   *setting.Node
+	timing *setting.Node
+	ttl    decl.TTL
 
 	operator *rel.Aggregate
 	late     string        // the stream that takes late rows; empty for none
@@ -138,6 +145,9 @@ func (s *aggregateStep) definition() string {
 	for _, a := range s.aggs {
 		parts = append(parts, a.name+" = "+a.call.PlanText)
 	}
+	if s.timing != nil {
+		parts = append(parts, s.timing.Text+" = "+timingCall)
+	}
 	if ttl := s.ttl.Get(); ttl != nil {
 		parts = append(parts, ttl.String())
 	}
@@ -175,7 +185,7 @@ func (s *aggregateStep) describe(x *stages.Operator) string {
 	}
 	sent := ""
 	switch {
-	case a.EmitsOnTime():
+	case a.Reasons()&plan.OmitEarly != 0:
 		sent = "; rows are sent on when their windows end, and when they are corrected"
 	case a.Emit == plan.EmitCloses:
 		sent = "; rows are sent on when their windows close"
@@ -248,6 +258,9 @@ func (s *aggregateStep) check(c *typeChecker, p *path) {
 		}
 	}
 	a.Values, in.Args = s.checkValues(c, p, a.Values, first)
+	if s.timing != nil {
+		s.addTiming(c, in, first)
+	}
 	for _, d := range s.aggs {
 		if a.Windows.Keyed() && !d.call.Fn.In(aggfunc.KeyedWindows) && !p.Rows().Updating() {
 			c.Add(d.n.Place(0), d.call.Fn.Instead,
@@ -339,7 +352,7 @@ func (s *aggregateStep) checkEmit(c *typeChecker) {
 		c.Add(s.emit.At, "", "emit: closed needs a window")
 	case s.emit != nil && a.Emit == 0:
 		c.Add(s.emit.At, "", "no stream begins at %s", s.stream.name)
-	case s.emit == nil && a.Windows.HasLateness():
+	case s.emit == nil && (a.Windows.HasLateness() || s.timing != nil):
 	case s.emit.Str() != "updates" && a.Emit != 0 && a.Windows != nil:
 		a.Emit = plan.EmitCloses
 	}
