@@ -29,6 +29,7 @@ type stateRows struct {
 	sources  []*sourceDef
 	trail    *trail
 	rows     *node              // the input of the downstream stage; nil if there is none
+	paced    outlet             // for its updates, if early ones are held back
 	timed    bool               // the state's input stream has event times
 	windows  *plan.Windows      // nil without windows
 	keyed    *window.Windows    // the shape of sessions or count windows; nil for other states
@@ -166,13 +167,15 @@ func results[R any, K comparable](s *State[K], what string, kind plan.Emit) Stre
 		st.NeedWholeRows()
 	}
 	s.stage(step)
+	from := s.outletFor(kind)
+	out.at = from.at
 	out.trail.state = s.name
 	out.trail.passesAll = true
 	if kind != plan.EmitCloses {
 		out.trail.updatesOf = s.name
 		p.report.dependsOnBatches(&step, perBatchEvents)
 	}
-	s.rows.add(func(b *builder) push[stateRow] {
+	from.rows.add(func(b *builder) push[stateRow] {
 		next := consumersOf(out, b)
 		dec, err := decoderOf[R](schema.Values, written)
 		if err != nil {
@@ -216,18 +219,19 @@ func (s *stateRows) stage(step string) {
 	if s.p.hasStage(s.name) {
 		s.p.errorf("%s: a batch aggregate is named %q, too", step, s.name)
 	}
-	rows, name := newNode[stateRow](""), s.name
-	s.rows = rows
-	if w := s.keyed; w != nil {
-		s.exchange.Next = func() plan.StageTask {
-			return &resultTask{chains: chains{n: rows}, name: name, decode: keyedRow(w)}
-		}
-		return
+	s.rows = newNode[stateRow]("")
+	s.exchange.Next = func() plan.StageTask { return s.newResultTask(s.rows, s.name) }
+}
+
+// newResultTask returns a task of the named stage, which pushes the state's rows to a node.
+func (s *stateRows) newResultTask(rows *node, stage string) *resultTask {
+	t := &resultTask{chains: chains{n: rows}, name: stage, total: s.exchange.Total != nil}
+	if s.keyed != nil {
+		t.decode = keyedRow(s.keyed)
+	} else {
+		t.decode = timedRow(s.exchange.OwnState().Schema.Window)
 	}
-	w := s.exchange.OwnState().Schema.Window
-	s.exchange.Next = func() plan.StageTask {
-		return &resultTask{chains: chains{n: rows}, name: name, decode: timedRow(w), total: s.exchange.Total != nil}
-	}
+	return t
 }
 
 // lateRows attaches a consumer for the values that the state's window operator finds to be late.

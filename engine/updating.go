@@ -116,7 +116,7 @@ func follow[R any](s *stateRows, decode func(stateRow) (R, error)) Updating[R] {
 	step := "rows of " + s.name
 	out := Stream[identified[R]]{
 		n:    newNode[identified[R]](""),
-		flow: &flow{p: s.p, sources: s.sources, trail: s.trail.downstream(&step), at: []*int{&s.exchange.Parallel}},
+		flow: &flow{p: s.p, sources: s.sources, trail: s.trail.downstream(&step)},
 	}
 	rows := s.exchange.Rows()
 	s.checkShown("FromState")
@@ -126,13 +126,15 @@ func follow[R any](s *stateRows, decode func(stateRow) (R, error)) Updating[R] {
 		rows.Emit |= plan.EmitCloses
 	}
 	s.stage(step)
+	updates := s.outletFor(plan.EmitUpdates)
+	out.at = updates.at
 	s.storesResults()
 	out.trail.storedRows = true
 	out.trail.passesAll = true
 	from := newProducer(s.exchange, slices.Index(s.p.exchanges, s.exchange), rows.Schema.Key)
 	from.windowed, out.trail.state = s.keyed != nil || rows.Schema.Window != nil, s.name
 	s.p.report.updating(s.name, columnNames(rows.Schema.Key))
-	s.rows.add(func(b *builder) push[stateRow] {
+	updates.rows.add(func(b *builder) push[stateRow] {
 		next := consumersOf(out, b)
 		var key, buf []byte
 		return func(rc *rec, row stateRow) {

@@ -56,7 +56,7 @@ func AggregateWindows[K comparable, T any](
 	o.needsCopy("it has windows")
 	storeMeasures(o.stores(reflect.TypeFor[K]()), measures)
 	o.add(fmt.Sprintf("aggregate %s by %s in windows %s", aggregateNames(columns), columnNames(s.exchange.Rows().Schema.Key), w.windows.Shape) +
-		latenessText(&w.windows))
+		panesText(&w.windows))
 	if o.e != s.exchange {
 		p.exchanges = append(p.exchanges, s.exchange)
 	}
@@ -119,7 +119,7 @@ func WindowsBy[T any](at func(T) time.Time, w window.Windows, opts ...WindowOpti
 }
 
 func (w RowWindows[T]) check(sources []*sourceDef) error {
-	switch err := cmp.Or(w.windows.Shape.Validate(), w.windows.CheckLateness()); {
+	switch err := cmp.Or(w.windows.Shape.Validate(), w.windows.CheckLateness(), w.windows.CheckEarly()); {
 	case err != nil:
 		return err
 	case w.windows.Shape.BatchTime():

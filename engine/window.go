@@ -55,6 +55,7 @@ type windowSettings struct {
 	hasRetention bool
 	hidesOpen    bool
 	lateness     time.Duration
+	early        *time.Duration
 }
 
 // newWindowSettings applies options to the defaults.
@@ -67,7 +68,9 @@ func newWindowSettings(opts []WindowOption) windowSettings {
 }
 
 func (s windowSettings) windows(shape window.Windows) plan.Windows {
-	return plan.Windows{Shape: shape, Retention: s.retention, HidesOpen: s.hidesOpen, AllowedLateness: s.lateness}
+	return plan.Windows{
+		Shape: shape, Retention: s.retention, HidesOpen: s.hidesOpen, AllowedLateness: s.lateness, Early: s.early,
+	}
 }
 
 // DefaultRetention is the default of [Retention] for a state whose results all reach a sink or another state.
@@ -105,7 +108,7 @@ func GroupByWindow[K comparable, T any](s Stream[T], w window.Windows, key func(
 	if set.retention < 0 {
 		s.p.errorf("GroupByWindow: negative retention")
 	}
-	if err := cmp.Or(w.Validate(), g.windows.CheckLateness()); err != nil {
+	if err := cmp.Or(w.Validate(), g.windows.CheckLateness(), g.windows.CheckEarly()); err != nil {
 		s.p.errorf("GroupByWindow: %w", err)
 		g.codec = nil
 		return g
@@ -118,7 +121,7 @@ func GroupByWindow[K comparable, T any](s Stream[T], w window.Windows, key func(
 	if set.hidesOpen {
 		line += ", hidden while open"
 	}
-	line += latenessText(&g.windows.Windows)
+	line += panesText(&g.windows.Windows)
 	s.p.describe("%s, kept %s", line, set.retention)
 	if !set.hasRetention { // it is chosen later, for each state
 		s.p.lines[len(s.p.lines)-1] = line

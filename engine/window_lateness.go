@@ -3,6 +3,8 @@ package engine
 import (
 	"time"
 
+	"github.com/tridentd/tridentd/internal/op/early"
+	"github.com/tridentd/tridentd/internal/op/keyedwindow"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -10,7 +12,9 @@ import (
 // allowedLateness and Beam's withAllowedLateness. The default is 0.
 //
 // [Updates] and [FromState] then emit a window's results when the watermark reaches its end, and again in each batch that
-// changes them. The window closes once the watermark is d past its end. That is when [Closed] emits it, when its
+// changes them. They emit nothing earlier without [EarlyResults].
+//
+// The window closes once the watermark is d past its end. That is when [Closed] emits it, when its
 // [Retention] begins, and when further values for it are late. A late value that extends a session replaces it, and the
 // longer session appears when the watermark has reached its own end.
 //
@@ -20,10 +24,79 @@ func AllowedLateness(d time.Duration) WindowOption {
 	return func(w *windowSettings) { w.lateness = d }
 }
 
-// latenessText is what the text of a plan adds to its windows.
-func latenessText(w *plan.Windows) string {
-	if !w.HasLateness() {
-		return ""
+// EarlyResults makes [Updates], [Panes] and [FromState] emit the results of a tumbling, sliding or session window before it
+// ends, but at most once per interval of batch time for each key and window. The sessions of a key share one interval.
+//
+// A key's first change is emitted at once. Later ones are held back until the interval has passed, even if no more input
+// arrives, and then the latest value is emitted. The results at and after the window's end are never held back.
+//
+// With an interval of 0, each batch emits its changes. That is the default for windows without an [AllowedLateness].
+func EarlyResults(interval time.Duration) WindowOption {
+	return func(w *windowSettings) { w.early = &interval }
+}
+
+// panesText is what the text of a plan adds to its windows.
+func panesText(w *plan.Windows) (text string) {
+	if w.HasLateness() {
+		text += ", allowed lateness " + w.AllowedLateness.String()
 	}
-	return ", allowed lateness " + w.AllowedLateness.String()
+	if w.Early != nil {
+		text += ", early results every " + w.Early.String()
+	}
+	return text
+}
+
+// outlet is a point at which the rows of a state can be read.
+type outlet struct {
+	rows *node
+	at   []*int // see flow.at
+}
+
+// outletFor returns where the results of the given kinds are read. The state must have its stage.
+func (s *stateRows) outletFor(kind plan.Emit) outlet {
+	own := outlet{s.rows, []*int{&s.exchange.Parallel}}
+	if kind&plan.EmitUpdates == 0 || s.windows.EarlyInterval() == 0 {
+		return own
+	}
+	if s.paced.rows == nil {
+		s.holdEarly(own)
+	}
+	return s.paced
+}
+
+// holdEarly adds the exchange that holds back the early results of the state, and sets s.paced.
+func (s *stateRows) holdEarly(from outlet) {
+	p := s.p
+	index := len(p.exchanges)
+	e := early.NewExchange(s.exchange.Rows().Schema, s.windows.EarlyInterval())
+	p.exchanges = append(p.exchanges, e)
+	p.inflows.add(index, from.at)
+	p.define(s.trail, e.Name, "group", "aggregate")
+	s.paced = outlet{newNode[stateRow](""), []*int{&e.Parallel}}
+	e.Next = func() plan.StageTask {
+		task := s.newResultTask(s.paced.rows, e.Name)
+		if s.keyed == nil {
+			return early.AsFold(task)
+		}
+		return task
+	}
+	from.rows.add(func(*builder) push[stateRow] {
+		var buf []byte
+		return func(rc *rec, row stateRow) {
+			r := keyedwindow.Row{Kind: row.kind, Timing: row.timing, Cells: row.cells}
+			switch {
+			case row.kind == keyedwindow.Late:
+				return
+			case s.keyed != nil:
+				r.Start = row.span.Start.UnixNano()
+				r.End = row.span.End.UnixNano()
+			case row.cells == nil:
+				r.Kind = keyedwindow.Merged
+			}
+			buf = keyedwindow.AppendRow(buf[:0], r)
+			if err := rc.tc.Out[index].Add(rc.key, buf); err != nil {
+				rc.fail(tooLarge(s.name, err))
+			}
+		}
+	})
 }

@@ -154,7 +154,7 @@ func (f *Fold) explain() (work, rows string) {
 		return work, "the new values"
 	case EmitCloses:
 		return work, "the rows of windows that close"
-	case EmitUpdates | EmitCloses:
+	case EmitUpdates | EmitCloses, EmitUpdates | EmitCloses | EmitOnTime:
 		return work, "the new values, and the rows of windows that close"
 	case EmitUpdates | EmitCloses | EmitOnTime | OmitEarly:
 		return work, "the rows of windows that end, and their corrections"

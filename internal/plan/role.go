@@ -48,6 +48,8 @@ const (
 	RoleSpans  // the sliding windows in which count_distinct has counted each value
 
 	RoleAlarm // wakes the keys of an updater for their timers in batch time, if it also follows the watermark
+
+	RoleEarly // the early results of windows that are held back
 )
 
 // suffixes holds what follows the owner's name in the name of each companion. Stores have these names.
@@ -55,7 +57,7 @@ var suffixes = map[Role]string{
 	RoleOpen: ".open", RoleTTL: ".ttl", RoleGroups: ".groups", RoleHistory: ".history", RoleIndex: ".index",
 	RoleInputs: ".inputs", RoleCopies: ".copies", RoleSeen: ".seen", RoleFailures: ".failing.rows", RoleLoad: ".load",
 	RolePositions: ".positions", RoleLog: ".log", RoleMoves: ".moves", RoleMirror: ".mirror", RoleTimers: ".timers",
-	RoleSlides: ".slides", RoleSpans: ".spans", RoleAlarm: ".timers.batch",
+	RoleSlides: ".slides", RoleSpans: ".spans", RoleAlarm: ".timers.batch", RoleEarly: ".early",
 }
 
 // CompanionRoles lists the roles that a companion can have.

@@ -18,6 +18,9 @@ type Windows struct {
 	HidesOpen bool
 	// AllowedLateness is how long after its end a window closes.
 	AllowedLateness time.Duration
+	// Early, if set, asks for early results, and is the least batch time between those of a key. Windows without an
+	// AllowedLateness have early results anyway.
+	Early *time.Duration
 }
 
 // Keyed reports whether the boundaries depend on the rows of each key, as those of sessions and count windows do. An
@@ -51,13 +54,14 @@ func (w *Windows) Fixed() *state.Window {
 // storedWindows is the stored form of Windows.
 type storedWindows struct {
 	Kind                           window.Kind
-	Size, Slide, Offset, Retention time.Duration `json:",omitempty"`
-	Rows, Every                    int64         `json:",omitempty"`
-	Zone                           string        `json:",omitempty"`
-	ByBatch, HidesOpen             bool          `json:",omitempty"`
-	Months, EveryMonths            int           `json:",omitempty"`
-	Trailing                       bool          `json:",omitempty"`
-	AllowedLateness                time.Duration `json:",omitempty"`
+	Size, Slide, Offset, Retention time.Duration  `json:",omitempty"`
+	Rows, Every                    int64          `json:",omitempty"`
+	Zone                           string         `json:",omitempty"`
+	ByBatch, HidesOpen             bool           `json:",omitempty"`
+	Months, EveryMonths            int            `json:",omitempty"`
+	Trailing                       bool           `json:",omitempty"`
+	AllowedLateness                time.Duration  `json:",omitempty"`
+	Early                          *time.Duration `json:",omitempty"`
 }
 
 // MarshalJSON implements json.Marshaler.
@@ -69,7 +73,7 @@ func (w *Windows) MarshalJSON() ([]byte, error) {
 		s.Kind(), time.Duration(s.Size()), time.Duration(s.Slide()), time.Duration(s.OffsetNanos()), w.Retention,
 		rows, every, s.ZoneName(), s.BatchTime(), w.HidesOpen,
 		months, everyMonths, s.Trailing(),
-		w.AllowedLateness,
+		w.AllowedLateness, w.Early,
 	})
 }
 
@@ -98,6 +102,7 @@ func (w *Windows) UnmarshalJSON(text []byte) error {
 	w.Shape, w.Retention = w.Shape.Offset(s.Offset).Zone(s.Zone), s.Retention
 	w.HidesOpen = s.HidesOpen
 	w.AllowedLateness = s.AllowedLateness
+	w.Early = s.Early
 	if s.ByBatch {
 		w.Shape = w.Shape.ByBatchTime()
 	}

@@ -35,10 +35,36 @@ func (w *Windows) TimesResults() bool { return w.ByEventTime() && !w.HasLateness
 
 // Updates returns the Emit for a reader of the updates of an aggregate. w may be nil.
 func (w *Windows) Updates() Emit {
-	if !w.HasLateness() {
-		return EmitUpdates
+	switch {
+	case w.HasLateness() && w.Early == nil:
+		return EmitUpdates | EmitCloses | EmitOnTime | OmitEarly
+	case w.HasLateness() || w.EarlyInterval() > 0:
+		return EmitUpdates | EmitCloses | EmitOnTime
 	}
-	return EmitUpdates | EmitCloses | EmitOnTime | OmitEarly
+	return EmitUpdates
+}
+
+// CheckEarly returns why the windows cannot have their Early, or nil.
+func (w *Windows) CheckEarly() error {
+	switch {
+	case w.Early == nil:
+		return nil
+	case *w.Early < 0:
+		return errors.New("the interval of early results is negative")
+	case w.Counts():
+		return errors.New("early results need tumbling, sliding or session windows")
+	case w.HidesOpen:
+		return errors.New("windows that are hidden while they are open have no early results")
+	}
+	return nil
+}
+
+// EarlyInterval returns the least time between the early results of a key. It is 0 for nil.
+func (w *Windows) EarlyInterval() time.Duration {
+	if w == nil || w.Early == nil {
+		return 0
+	}
+	return *w.Early
 }
 
 // Closing returns the watermark by which the windows close, given that of their sources. w may be nil.

@@ -223,6 +223,9 @@ type Settings struct {
 // Panes says when an Aggregate that ShowsOpen emits its results. The zero value emits each change.
 type Panes struct {
 	AllowedLateness time.Duration `json:",omitempty"` // see plan.Windows
+	// HasEarly and EarlyInterval stand for plan.Windows.Early.
+	HasEarly      bool          `json:",omitempty"`
+	EarlyInterval time.Duration `json:",omitempty"`
 }
 
 // Windows describes tumbling or hopping windows, or else sessions.

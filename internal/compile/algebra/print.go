@@ -97,11 +97,8 @@ func (p *printer) text(n *Node) string {
 	case Join, Lookup:
 		return p.join(n)
 	case Aggregate:
-		if d := n.Panes.AllowedLateness; d > 0 {
-			return p.aggregate(n) + ", with corrections for " + d.String()
-		}
 		if n.ShowsOpen {
-			return p.aggregate(n) + ", with updates while it is open"
+			return p.aggregate(n) + ", with updates while it is open" + n.Panes.text()
 		}
 		return p.aggregate(n)
 	case Union:
@@ -246,4 +243,14 @@ func clause(word, text string) string {
 		return ""
 	}
 	return " " + word + " " + text
+}
+
+func (p Panes) text() (text string) {
+	if p.AllowedLateness > 0 {
+		text += ", allowed lateness " + p.AllowedLateness.String()
+	}
+	if p.HasEarly {
+		text += ", early results every " + p.EarlyInterval.String()
+	}
+	return text
 }

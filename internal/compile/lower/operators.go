@@ -202,6 +202,9 @@ func (o *building) aggregate() rel.Operator {
 	}
 	if w != (algebra.Windows{}) {
 		a.Windows = &plan.Windows{Shape: shape(w), Retention: o.windowRetention(), AllowedLateness: o.n.Panes.AllowedLateness}
+		if o.n.Panes.HasEarly {
+			a.Windows.Early = new(o.n.Panes.EarlyInterval)
+		}
 		a.Closes, a.Reach = o.n.Closes, o.n.Reach
 		a.WindowLabel = o.step
 		a.UniqueStarts = w.Gap > 0

@@ -167,6 +167,11 @@ func (a *Aggregate) Reasons() plan.Emit {
 	return a.Windows.Updates()
 }
 
+// HoldsEarly reports whether the results pass through the exchange of package early.
+func (a *Aggregate) HoldsEarly() bool {
+	return a.Emit == plan.EmitUpdates && a.Windows.EarlyInterval() > 0
+}
+
 // TimingValue returns the index in Values of aggfunc.WindowTiming, or -1.
 func (a *Aggregate) TimingValue() int {
 	return slices.IndexFunc(a.Values, func(v Value) bool { return v.Fn == aggfunc.WindowTiming.Name })
@@ -207,6 +212,9 @@ func (a *Aggregate) text(p *printer) string {
 	}
 	if a.Windows.HasLateness() {
 		text += p.option("allowed lateness", a.Windows.AllowedLateness.String())
+	}
+	if a.Windows != nil && a.Windows.Early != nil {
+		text += p.option("early results every", a.Windows.Early.String())
 	}
 	return text + p.flag("total", a.Total) +
 		p.flag("emits closed windows", a.Emit == plan.EmitCloses) + p.flag("blind writes", a.Blind)

@@ -76,7 +76,8 @@ type Operator struct {
 
 	Index int // the position in Graph.Operators
 	// Slot is the index of the exchange that takes its input. The exchange of its Retractor comes before that, and so
-	// do the one for distinct values and the others of a table of change events. A rel.Dedup has a second exchange after it.
+	// do the one for distinct values and the others of a table of change events. A rel.Dedup has a second exchange after it,
+	// and so does an aggregate that holds back early results.
 	Slot int
 
 	Entries []*Step  // the step of each of its inputs
@@ -424,6 +425,9 @@ func (x *Operator) assignSlots(slot int) int {
 	}
 	x.Slot = slot
 	if _, ok := x.Node.(*rel.Dedup); ok {
+		slot++
+	}
+	if a, ok := x.Node.(*rel.Aggregate); ok && a.HoldsEarly() {
 		slot++
 	}
 	return slot + 1

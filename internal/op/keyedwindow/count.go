@@ -199,7 +199,7 @@ func (o *Count) send(c *plan.KeyContext, kind RowKind, why plan.Emit, start int6
 	if o.Emit&why == 0 {
 		return nil
 	}
-	o.row = appendRow(o.row[:0], Row{Kind: kind, Start: max(start, 0), End: start + o.N, Cells: cells})
+	o.row = AppendRow(o.row[:0], Row{Kind: kind, Start: max(start, 0), End: start + o.N, Cells: cells})
 	return c.Emit(o.row)
 }
 

@@ -27,7 +27,7 @@ func (o *Output) Send(c *plan.KeyContext, r Row) error {
 	if r.Kind != Late && o.Emit&reasons[r.Kind] == 0 {
 		return nil
 	}
-	o.buf = appendRow(o.buf[:0], r)
+	o.buf = AppendRow(o.buf[:0], r)
 	return c.Emit(o.buf)
 }
 

@@ -47,7 +47,8 @@ type Row struct {
 // timingShift is where the timing begins in the first byte of a row.
 const timingShift = 4
 
-func appendRow(dst []byte, r Row) []byte {
+// AppendRow appends r as an operator emits it.
+func AppendRow(dst []byte, r Row) []byte {
 	dst = binary.AppendVarint(append(dst, byte(r.Kind)|byte(r.Timing)<<timingShift), r.Start)
 	return append(binary.AppendVarint(dst, r.End), r.Cells...)
 }

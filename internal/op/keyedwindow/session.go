@@ -184,7 +184,7 @@ func (o *Session) take(d Delta) error {
 
 func (o *Session) turnAway(c *plan.KeyContext, d *Delta) error {
 	if o.SendLate {
-		o.row = appendRow(o.row[:0], Row{Kind: Late, Start: d.Time, Cells: d.Wire})
+		o.row = AppendRow(o.row[:0], Row{Kind: Late, Start: d.Time, Cells: d.Wire})
 		return c.Emit(o.row)
 	}
 	if o.DropLate {
@@ -244,7 +244,7 @@ func (o *Session) removeOutgrown(c *plan.KeyContext, key []byte) error {
 			o.key = sessionKey(o.key[:0], w.start, w.end, key)
 			c.Output.Delete(o.key)
 			if o.Emit&plan.EmitDeletes != 0 {
-				o.row = appendRow(o.row[:0], Row{Kind: Merged, Start: w.start, End: w.end})
+				o.row = AppendRow(o.row[:0], Row{Kind: Merged, Start: w.start, End: w.end})
 				if err := c.Emit(o.row); err != nil {
 					return err
 				}
@@ -333,7 +333,7 @@ func (o *Session) send(c *plan.KeyContext, r Row) error {
 	if o.Emit&reasons[r.Kind] == 0 {
 		return nil
 	}
-	o.row = appendRow(o.row[:0], r)
+	o.row = AppendRow(o.row[:0], r)
 	return c.Emit(o.row)
 }
 

@@ -40,7 +40,7 @@ func TestALateValueCannotRepeatTheStartOfAClosedSession(t *testing.T) {
 				k.Run(12, [][]byte{value(5)})
 
 				out := k.Run(12, [][]byte{value(c.at)})
-				late := "emit " + string(appendRow(nil, Row{Kind: Late, Start: c.at}))
+				late := "emit " + string(AppendRow(nil, Row{Kind: Late, Start: c.at}))
 				if len(out) == 0 || slices.Contains(out, late) != c.isLate {
 					t.Errorf("got %q; want a late value: %t", out, c.isLate)
 				}

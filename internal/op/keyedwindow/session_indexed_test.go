@@ -58,7 +58,7 @@ func TestThousandsOfSessionsFormInAnyOrderAndCloseAtOnce(t *testing.T) {
 	}
 	var want []string
 	for n := range int64(sessions) {
-		want = append(want, "emit "+string(appendRow(nil, Row{Kind: Final, Start: 10 * n, End: 10*n + 7, Cells: []byte("xxx")})))
+		want = append(want, "emit "+string(AppendRow(nil, Row{Kind: Final, Start: 10 * n, End: 10*n + 7, Cells: []byte("xxx")})))
 	}
 	if got := k.Run(1e6, nil); !slices.Equal(got, want) {
 		t.Errorf("the %d results differ from the %d sessions", len(got), len(want))

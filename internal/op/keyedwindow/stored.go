@@ -25,5 +25,5 @@ func (s storedRows) Row(key, cells []byte) (err error) {
 			bounds[i] = v.Int()
 		}
 	}
-	return s.StageTask.Row(key, appendRow(nil, Row{Kind: Update, Start: bounds[0], End: bounds[1], Cells: cells}))
+	return s.StageTask.Row(key, AppendRow(nil, Row{Kind: Update, Start: bounds[0], End: bounds[1], Cells: cells}))
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/op/aggregate"
 	"github.com/tridentd/tridentd/internal/op/asof"
 	"github.com/tridentd/tridentd/internal/op/cdc"
+	"github.com/tridentd/tridentd/internal/op/early"
 	"github.com/tridentd/tridentd/internal/op/join"
 	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/op/replica"
@@ -33,6 +34,8 @@ type States struct {
 	Capture          []state.Schema // the additional states of a table of change events
 	// Slides holds the open sliding windows of an aggregate that hides them.
 	Slides state.Schema
+	// Early holds the early results that an aggregate has yet to emit.
+	Early state.Schema
 	// Expiry holds the input rows of an operator for which stages.Operator.ExpiresRows is set.
 	Expiry state.Schema
 	// Retractor is the copy of the rows that the operator has received. It is described even if it is not kept.
@@ -42,7 +45,7 @@ type States struct {
 
 // All lists the states that exist.
 func (s States) All() []state.Schema {
-	all := append([]state.Schema{s.Rows, s.Auxiliary, s.Index, s.Slides, s.Expiry, s.Retractor, s.Failures}, s.Capture...)
+	all := append([]state.Schema{s.Rows, s.Auxiliary, s.Index, s.Slides, s.Early, s.Expiry, s.Retractor, s.Failures}, s.Capture...)
 	return slices.DeleteFunc(all, func(s state.Schema) bool { return s.Name == "" })
 }
 
@@ -201,6 +204,9 @@ func aggregateStates(x *stages.Operator, a *rel.Aggregate) (s States) {
 	}
 	if x.HidesSlides() {
 		s.Slides = sliding.Schema(s.Rows)
+	}
+	if a.HoldsEarly() {
+		s.Early = early.Schema(s.Rows)
 	}
 	return s
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/op/aggregate"
 	"github.com/tridentd/tridentd/internal/op/asof"
 	"github.com/tridentd/tridentd/internal/op/decode"
+	"github.com/tridentd/tridentd/internal/op/early"
 	"github.com/tridentd/tridentd/internal/op/join"
 	"github.com/tridentd/tridentd/internal/op/keytypes"
 	"github.com/tridentd/tridentd/internal/op/sliding"
@@ -155,9 +156,13 @@ func (c compiler) exchangesOf(x *stages.Operator, states stored.States) []*plan.
 	switch op := x.Node.(type) {
 	case *rel.Aggregate:
 		e = c.aggregateExchange(x, op)
+		own := []*plan.Exchange{e}
+		if op.HoldsEarly() {
+			own = append(own, early.Insert(e, x.Slot+1, op.Windows.EarlyInterval()))
+		}
 		if x.Relayed {
 			divertsLate := slices.ContainsFunc(x.Entries, func(s *stages.Step) bool { return len(s.Next) > 0 })
-			return []*plan.Exchange{stored.Retracting(x, op).InstallWindowed(e, x.Slot, op.WindowLabel, divertsLate), e}
+			return slices.Insert(own, 0, stored.Retracting(x, op).InstallWindowed(e, x.Slot, op.WindowLabel, divertsLate))
 		}
 		var helpers []*plan.Exchange
 		if x.FiltersDistinct {
@@ -166,7 +171,7 @@ func (c compiler) exchangesOf(x *stages.Operator, states stored.States) []*plan.
 		if x.HidesSlides() {
 			helpers = append(helpers, sliding.NewExchange(e.Rows(), x.Slot))
 		}
-		return append(helpers, e)
+		return append(helpers, own...)
 	case *rel.Latest:
 		e = c.latestExchange(x, op, rows)
 		if op.Replicated {

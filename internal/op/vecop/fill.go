@@ -239,7 +239,9 @@ func (c compiler) fillPlan(g *stages.Graph, d *stages.Fill, views map[string]str
 
 // afterResults returns the stage after an operator, for the results that are enumerated from its state.
 func (c compiler) afterResults(x *stages.Operator) func() plan.StageTask {
-	switch x.Node.(type) {
+	switch op := x.Node.(type) {
+	case *rel.Aggregate:
+		return c.aggregateExchange(x, op).Next
 	case *rel.Latest:
 		return func() plan.StageTask { return c.newLatestStage(x) }
 	case *rel.Join:

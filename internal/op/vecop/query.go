@@ -59,6 +59,9 @@ func Results(logical *rel.Plan, names *catalog.Catalog, x *stages.Operator, to *
 	c.needs = func(s *stages.Step) bool { return s.Reaches(to) }
 	all := c.exchangesOf(x, stored.Of(x))
 	e := all[len(all)-1]
+	if a, ok := x.Node.(*rel.Aggregate); ok && a.HoldsEarly() {
+		e = all[len(all)-2]
+	}
 	return plan.StreamPart{Exchange: e, NewTask: c.afterResults(x)}
 }
 

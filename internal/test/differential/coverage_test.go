@@ -25,6 +25,7 @@ var elsewhere = map[string]string{
 	"Ask": "TestAsk", "AskSnapshot": "TestQuery", "engine.UpdateByKey": "ExampleUpdateByKey",
 	"engine.UpdateInTimeOrder": "", // package backlog generates it
 	"engine.AllowedLateness":   "", // package backlog has TestLateRowsCorrectWindows
+	"engine.EarlyResults":      "", // likewise
 	"engine.Panes":             "", // likewise
 	"engine.HideOpenWindows":   "", // package backlog generates it
 	"engine.AdvanceWhenIdle":   "", // package quiet runs it with a real clock

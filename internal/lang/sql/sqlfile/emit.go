@@ -11,11 +11,14 @@ import (
 // Emit is the option of a materialized view or a sink that asks for final results, or for the updates of open windows.
 const Emit = "emit"
 
-// allowedLateness is the option that lets late rows correct the windows of a view or a sink.
-const allowedLateness = "allowed_lateness"
+// These options of a view or a sink set its algebra.Panes.
+const (
+	allowedLateness = "allowed_lateness"
+	earlyResults    = "early_results"
+)
 
 // EmitOptions lists the options that say when a materialized view or a sink gets its results.
-func EmitOptions() []string { return []string{Emit, allowedLateness} }
+func EmitOptions() []string { return []string{Emit, allowedLateness, earlyResults} }
 
 func isEmit(o Option) bool { return o.Name() == Emit }
 
@@ -23,6 +26,7 @@ func isEmit(o Option) bool { return o.Name() == Emit }
 func (r *reader) readEmitOptions(rel *sqlquery.Relation, options []Option) {
 	r.readEmit(rel, options)
 	rel.Panes.AllowedLateness, _ = r.readPaneOption(rel, options, allowedLateness)
+	rel.Panes.EarlyInterval, rel.Panes.HasEarly = r.readPaneOption(rel, options, earlyResults)
 }
 
 // readPaneOption returns the duration of an option that implies emit = 'updates', and whether it is validly set.

@@ -62,7 +62,7 @@ func aggregateKind() stepKind {
 			},
 			{
 				Name: "emit", Kind: setting.Enum, Of: "aggregate", Enum: []string{"closed", "updates"},
-				Default: "closed with windows, updates without them or with `allowed_lateness`",
+				Default: "closed with windows, unless they have `allowed_lateness`, `early_results` or `timing`",
 				Doc: "What downstream streams receive: `closed`, each window's rows when it closes; `updates`, " +
 					"each batch's changed rows, as an [updating stream](../guide/updating-streams.md).",
 			},
@@ -352,7 +352,9 @@ func (s *aggregateStep) checkEmit(c *typeChecker) {
 		c.Add(s.emit.At, "", "emit: closed needs a window")
 	case s.emit != nil && a.Emit == 0:
 		c.Add(s.emit.At, "", "no stream begins at %s", s.stream.name)
-	case s.emit == nil && (a.Windows.HasLateness() || s.timing != nil):
+	case s.emit.Str() == "closed" && a.Windows.Early != nil:
+		c.Add(s.emit.At, "remove one of them", "emit: closed excludes early_results")
+	case s.emit == nil && a.Windows != nil && (a.Windows.HasLateness() || a.Windows.Early != nil || s.timing != nil):
 	case s.emit.Str() != "updates" && a.Emit != 0 && a.Windows != nil:
 		a.Emit = plan.EmitCloses
 	}

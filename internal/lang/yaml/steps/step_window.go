@@ -81,6 +81,12 @@ func windowField() *setting.Field {
 					"rows correct them until it closes. They have no event time. Changing this needs a rebuild.",
 			},
 			{
+				Name: "early_results", Kind: setting.Duration, Example: "early_results: 5m",
+				Default: "none with `allowed_lateness`, otherwise 0s",
+				Doc: "Emits a group's results before their window ends, at most once in this much batch time. Changes in " +
+					"between are emitted when it has passed. With 0s, each batch emits them.",
+			},
+			{
 				Name: "retention", Kind: setting.Duration, Min: 1,
 				Default: "unlimited, or 7d if a sink or a state receives all results",
 				Doc:     "How long closed windows are kept, in batch time (event time for sessions).",
@@ -141,6 +147,9 @@ func (s *windowStep) text() string {
 	if n := s.n.Get("retention"); n != nil {
 		text += " kept " + n.Duration.String()
 	}
+	if n := s.n.Get("early_results"); n != nil {
+		text += " early results " + n.Duration.String()
+	}
 	if s.hidesOpen() {
 		text += " hides open"
 	}
@@ -177,6 +186,12 @@ func (s *windowStep) check(c *typeChecker, p *path) {
 	s.windows.AllowedLateness = s.allowedLateness()
 	if err := s.windows.CheckLateness(); err != nil {
 		c.Add(s.n.Get("allowed_lateness").KeyAt, "remove allowed_lateness", "%v", err)
+	}
+	if n := s.n.Get("early_results"); n != nil {
+		s.windows.Early = new(n.Duration)
+		if err := s.windows.CheckEarly(); err != nil {
+			c.Add(n.KeyAt, "remove early_results", "%v", err)
+		}
 	}
 	if s.windows.ByEventTime() {
 		c.needsTime("a window", s.stepDecl, p)
