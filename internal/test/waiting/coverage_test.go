@@ -40,6 +40,9 @@ var undrawn = map[string]string{
 	"topn: Offset":                "sql",
 	"ttl: Merge":                  "sql",
 
+	// In these, the results would depend on the clock. TestEditsOfEarlyResults edits it.
+	"early results: Interval": "yaml sql",
+
 	// Closes is drawn, but the operator that it selects does not show it. The others need updating input, which no
 	// operator of the test has.
 	"topn: AppendOnly": "go yaml sql",

@@ -319,10 +319,10 @@ func windowModel(rounds []round) (all []outcome) {
 			}
 		}
 		for w, events := range open {
-			if w.end <= r.until {
+			if w.end+r.Lateness <= r.until {
 				all = append(all, closedWindow(n, events, &w.start))
 				delete(open, w)
-			} else {
+			} else if r.Lateness == 0 || w.end <= r.until {
 				all = showing(all, r, closedWindow(n, events, &w.start))
 			}
 		}
@@ -331,27 +331,33 @@ func windowModel(rounds []round) (all []outcome) {
 }
 
 func sessionModel(rounds []round) (all []outcome) {
-	open := map[string][]event{}
+	var open [][]event
 	for n, r := range rounds {
 		if r.ByBatch { // none of them closes
 			return nil
 		}
-		closeBy := func(now int) {
-			for key, events := range open {
-				if events[len(events)-1].minute()+r.Size <= now {
-					all = append(all, closedWindow(n, events, new(events[0].minute()-r.Size)))
-					delete(open, key)
-				}
+		endOf := func(events []event) int { return events[len(events)-1].minute() + r.Size }
+		for _, e := range r.invoices() {
+			takes := func(events []event) bool { return events[0].Key == e.Key && e.minute() < endOf(events) }
+			if i := slices.IndexFunc(open, takes); i >= 0 {
+				open[i] = append(open[i], e)
+			} else {
+				open = append(open, []event{e})
 			}
 		}
-		for _, e := range r.invoices() {
-			closeBy(e.minute())
-			open[e.Key] = append(open[e.Key], e)
-		}
-		closeBy(r.until)
+		var stillOpen [][]event
 		for _, events := range open {
-			all = showing(all, r, closedWindow(n, events, new(events[0].minute()-r.Size)))
+			result := closedWindow(n, events, new(events[0].minute()-r.Size))
+			if endOf(events)+r.Lateness <= r.until {
+				all = append(all, result)
+				continue
+			}
+			stillOpen = append(stillOpen, events)
+			if r.Lateness == 0 || endOf(events) <= r.until {
+				all = showing(all, r, result)
+			}
 		}
+		open = stillOpen
 	}
 	return all
 }

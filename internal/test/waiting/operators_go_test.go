@@ -130,8 +130,16 @@ func (s settings) closedSums(w window.Windows) declaration {
 		w = w.ByBatchTime()
 	}
 	return declaration{appends: func(invoices, _ events) pairs {
-		grouped := engine.GroupByWindow(invoices, w, keyOf, "k", engine.Retention(minutes(s.Retention)))
-		return engine.Map(engine.Closed[int64](engine.Aggregate(grouped, "op", agg.SumOf("a", idOf))), sumPair)
+		options := []engine.WindowOption{engine.Retention(minutes(s.Retention)), engine.AllowedLateness(minutes(s.Lateness))}
+		if s.Early > 0 {
+			options = append(options, engine.EarlyResults(minutes(s.Early)))
+		}
+		sums := engine.Aggregate(engine.GroupByWindow(invoices, w, keyOf, "k", options...), "op", agg.SumOf("a", idOf))
+		if s.Early == 0 {
+			return engine.Map(engine.Closed[int64](sums), sumPair)
+		}
+		finals := engine.Panes[int64](sums).Filter(func(p engine.Pane[string, int64]) bool { return p.Timing == window.Final })
+		return engine.Map(finals, func(p engine.Pane[string, int64]) pair { return pair{A: p.Value} })
 	}}
 }
 

@@ -14,7 +14,8 @@ CREATE MATERIALIZED VIEW paid AS SELECT count(*) n FROM payments;
 CREATE MATERIALIZED VIEW billed AS SELECT count(*) n FROM invoices;
 CREATE MATERIALIZED VIEW totals `
 	if q.emit != "" {
-		text += "WITH (emit = '" + q.emit + "') AS SELECT a, b, 1::bigint n FROM (" + q.query + ") r;\n"
+		text += "WITH (emit = '" + q.emit + "'" + optional(", allowed_lateness = '%dm'", q.lateness) +
+			") AS SELECT a, b, 1::bigint n FROM (" + q.query + ") r;\n"
 	} else {
 		text += "AS SELECT a, b, count(*) n FROM (" + q.query + ") r GROUP BY 1, 2;\n"
 	}
@@ -81,6 +82,7 @@ func (s settings) sumsInSQL(from string) sqlText {
 	return sqlText{
 		statements: fmt.Sprintf("SET window_retention = '%dm';", s.Retention),
 		query:      "SELECT sum(" + when(s.KeepsValues, "DISTINCT ") + "id)::int a, 0 b FROM " + from + " GROUP BY k, window_start",
+		lateness:   s.Lateness,
 		emit:       cmp.Or(when(s.ShowsOpen, "updates"), when(s.KeepsValues, "final")),
 	}
 }

@@ -26,6 +26,8 @@ type settings struct {
 	IsTable        bool // the rows that expire are those of a table, not of an aggregate
 	HidesRanks     bool // the results of a ranking lack their ranks
 	ShowsOpen      bool // windows in SQL have emit = 'updates'
+	Lateness       int  // the allowed lateness of windows
+	Early          int  // the interval of early results in Go, whose windows then have their final panes as results
 	KeepsValues    bool // sessions in SQL use sum(DISTINCT id), which equals their sum
 	InOrder        bool // an updater gets its records in the order of their times
 }
@@ -68,6 +70,7 @@ type sqlText struct {
 	query      string
 	statements string // precede the view
 	dedup      string // options of the table invoices
+	lateness   int    // the option allowed_lateness of that view
 	emit       string // if it is set, the view has the query's own rows, with that option
 }
 
@@ -154,7 +157,7 @@ var (
 			}
 			return s
 		},
-		usable: []string{"Retention", "ShowsOpen"}, updates: showsOpen,
+		usable: []string{"Retention", "ShowsOpen", "Early"}, updates: showsOpen,
 		model: windowModel, inGo: windowsInGo, inYAML: windowsInYAML, inSQL: windowsInSQL,
 	}
 	sessions = &operator{
@@ -162,7 +165,7 @@ var (
 		draw: func(r *rand.Rand) settings {
 			return settings{Size: oneOf(r, 20, 35, 60), Retention: oneOf(r, 20000, 40000), ByBatch: rarely(r)}
 		},
-		usable: []string{"Retention", "ShowsOpen"}, updates: showsOpen,
+		usable: []string{"Retention", "ShowsOpen", "Early"}, updates: showsOpen,
 		model: sessionModel, inGo: sessionsInGo, inYAML: sessionsInYAML, inSQL: sessionsInSQL,
 	}
 	countWindows = &operator{
@@ -250,6 +253,12 @@ func (o *operator) drawIn(r *rand.Rand, language string) variant {
 	if language == "sql" && (o == timeWindows || o == sessions) {
 		v.ShowsOpen = toss(r)
 		v.KeepsValues = rarely(r) && o == sessions // in other windows, it would only replace one aggregate by another
+	}
+	if (o == timeWindows || o == sessions) && !v.ByBatch && (language != "sql" || v.ShowsOpen) {
+		v.Lateness = oneOf(r, 0, 0, 45, 130)
+	}
+	if language == "go" && (o == timeWindows || o == sessions) {
+		v.Early = oneOf(r, 0, 60, 120)
 	}
 	return v
 }

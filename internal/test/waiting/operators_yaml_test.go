@@ -81,6 +81,7 @@ func unboundedInYAML(s settings) yamlText {
 
 // sumsInYAML returns the sums of some windows.
 func (s settings) sumsInYAML(shape string) yamlText {
+	shape += optional(", allowed_lateness: %dm", s.Lateness)
 	window := fmt.Sprintf("{window: {%s, retention: %dm%s}}, ", shape, s.Retention, when(s.ByBatch, ", by: batch"))
 	return yamlText{steps: window + yamlSums + ", emit: closed}"}
 }

@@ -100,6 +100,9 @@ func generate(seed uint64, l language) *chain {
 	if c.sometimes(6, "aggregate with a ttl") {
 		c.checkExpiry()
 	}
+	if c.sometimes(3, "allowed lateness or early results") && (!c.portable || !s.untimed) {
+		c.checkPanes(s)
+	}
 	return c
 }
 

@@ -68,7 +68,8 @@ func generateSQL(seed uint64) *sqlChain {
 	}
 	fmt.Fprintf(&c.plain, "CREATE VIEW result AS %s;\n", result)
 	if c.showsOpen {
-		fmt.Fprintf(&c.bounded, "CREATE MATERIALIZED VIEW result WITH (emit = 'updates') AS %s;\n", result)
+		panes := pick(c.r, "", ", allowed_lateness = '6s'", ", early_results = '3s'", ", allowed_lateness = '1s', early_results = '1h'")
+		fmt.Fprintf(&c.bounded, "CREATE MATERIALIZED VIEW result WITH (emit = 'updates'%s) AS %s;\n", panes, result)
 		c.bounded.WriteString("CREATE TABLE upserted WITH (connector = 'kafka', brokers = '127.0.0.1:1', topic = 'upserted',\n" +
 			"  key = 'k, since') AS SELECT * FROM result;\n" +
 			"CREATE TABLE changes WITH (connector = 'file', dir = 'changes', changes.op = 'op') AS SELECT * FROM result;\n")

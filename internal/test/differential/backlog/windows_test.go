@@ -226,3 +226,35 @@ func (c *chain) checkCountWindows(s stream) {
 	}
 	c.checkRows(out)
 }
+
+// checkPanes checks the updates of windows with an allowed lateness or early results. They have no event time, so only a
+// total for each key follows them.
+func (c *chain) checkPanes(s stream) {
+	shape, settings, split := c.windowShape()
+	lateness := seconds(pick[int64](c.r, 0, 1, 6))
+	settings += fmt.Sprint(", allowed_lateness: ", lateness)
+	options := []engine.WindowOption{engine.AllowedLateness(lateness)}
+	if lateness == 0 || c.sometimes(2, "early results before late ones") {
+		interval := seconds(pick[int64](c.r, 0, 3, 3600))
+		settings += fmt.Sprint(", early_results: ", interval)
+		options = append(options, engine.EarlyResults(interval))
+	}
+	name := c.declare(s.name, "window: {"+settings+"}", "group_by: [k]", "aggregate: {x: sum(v)}")
+	k := check{name: c.declare(name, "group_by: [k]", fmt.Sprintf("aggregate: {v: sum(x %% %d + 1)}", modulus))}
+	sums := engine.Aggregate(engine.GroupByWindow(s.events, shape, keyOf, "k", options...), name, agg.SumOf("v", valueOf))
+	rows := engine.MapRows(engine.FromState[int64](sums), func(w engine.Result[int64, int64]) event {
+		return event{K: w.Key, V: w.Value%modulus + 1}
+	})
+	engine.AggregateRows(engine.GroupRows(rows, keyOf), k.name, engine.Sum("v", valueOf))
+	if !s.inexact {
+		k.want = result{}
+		for _, rows := range groups(sorted(s.rows, byTime), keyOf) {
+			var total int64
+			for _, w := range split(rows) {
+				total += sumOf(w.rows)%modulus + 1
+			}
+			k.want[rows[0].K] = []int64{total}
+		}
+	}
+	c.checks = append(c.checks, k)
+}

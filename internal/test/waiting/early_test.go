@@ -1,0 +1,75 @@
+package waiting
+
+import (
+	"fmt"
+	"testing"
+)
+
+// earlyVersions spell a log of each hour's sums, with an interval of early results unless that is empty.
+var earlyVersions = map[string]func(interval string) string{
+	"yaml": func(interval string) string {
+		return yamlSources + "streams:\n  " + yamlPaid + fmt.Sprintf(`
+  op:
+    from: invoices
+    steps:
+      - filter: k != "tick"
+      - window: {tumbling: 1h%s}
+      - group_by: [k]
+      - aggregate: {total: sum(id)}
+        emit: updates
+sinks:
+  results: {from: op, fields: [k, total], file: {dir: results}, changes: {op: op}}
+`, optional(", early_results: %s", interval))
+	},
+	"sql": func(interval string) string {
+		return sqlSources + fmt.Sprintf(`CREATE MATERIALIZED VIEW paid AS SELECT count(*) n FROM payments;
+CREATE TABLE results WITH (connector = 'file', dir = 'results', changes.op = 'op', emit = 'updates'%s) AS
+	SELECT k, sum(id) AS total FROM invoices, tumble(at, interval '1 hour') WHERE k <> 'tick' GROUP BY k, window_start;`,
+			optional(", early_results = '%s'", interval))
+	},
+}
+
+// A result that is held back survives another interval. Without an interval, nothing would ever emit it.
+func TestEditsOfEarlyResults(t *testing.T) {
+	for language, version := range earlyVersions {
+		t.Run(language, func(t *testing.T) {
+			s := newSite(t)
+			s.name, s.text = "billing."+language, version("1h")
+			s.bill([]event{{1, "a", minute(0)}}, nil, 10)
+			s.bill([]event{{2, "a", minute(20)}}, nil, 30)
+			s.expire()
+			s.expect("the log", s.written("results", "op", "total"), "insert 1")
+
+			s.refuses(s.migrate(version(""), "--accept"), "may miss the results of 1 open window")
+			s.check(s.migrate(version("2h"), "--accept"))
+			s.bill(nil, nil, 70)
+			s.expect("the log", s.written("results", "op", "total"), "insert 1", "delete 1", "insert 3")
+		})
+	}
+}
+
+// The windows have ended while nothing read their updates.
+func TestWindowsThatHaveEndedAreEmittedAfterAnEditOfEmit(t *testing.T) {
+	for _, shape := range []string{"tumbling: 1h", "session: 1h"} {
+		t.Run(shape, func(t *testing.T) {
+			s := newSite(t)
+			s.name = "billing.yaml"
+			s.text = yamlSources + "streams:\n  " + yamlPaid + `
+  op:
+    from: invoices
+    steps:
+      - filter: k != "tick"
+      - window: {` + shape + `, allowed_lateness: 2h}
+      - aggregate: {total: sum(id)}
+        emit: closed
+sinks:
+  results: {from: op, file: {dir: results}}
+`
+			s.bill(someInvoices, nil, 90)
+			s.expire()
+			s.check(s.migrate(s.edited("emit: closed", "emit: updates"), "--accept"))
+			s.bill(nil, nil, 300)
+			s.expect("the sink results", s.written("results", "total"), "6")
+		})
+	}
+}
