@@ -18,7 +18,7 @@ var earlyVersions = map[string]func(interval string) string{
       - aggregate: {total: sum(id)}
         emit: updates
 sinks:
-  results: {from: op, fields: [k, total], file: {dir: results}, changes: {op: op}}
+  results: {from: op, fields: [op, k, total], file: {dir: results}, changes: {op: op}}
 `, optional(", early_results: %s", interval))
 	},
 	"sql": func(interval string) string {
@@ -67,7 +67,8 @@ sinks:
 `
 			s.bill(someInvoices, nil, 90)
 			s.expire()
-			s.check(s.migrate(s.edited("emit: closed", "emit: updates"), "--accept"))
+			s.text = s.edited("emit: closed", "emit: updates")
+			s.check(s.migrate(s.edited("{dir: results}", "{dir: results}, changes: new_values"), "--accept"))
 			s.bill(nil, nil, 300)
 			s.expect("the sink results", s.written("results", "total"), "6")
 		})

@@ -254,11 +254,19 @@ func (o *operator) drawIn(r *rand.Rand, language string) variant {
 		v.ShowsOpen = toss(r)
 		v.KeepsValues = rarely(r) && o == sessions // in other windows, it would only replace one aggregate by another
 	}
-	if (o == timeWindows || o == sessions) && !v.ByBatch && (language != "sql" || v.ShowsOpen) {
-		v.Lateness = oneOf(r, 0, 0, 45, 130)
+	return v
+}
+
+// withPanes adds an allowed lateness and an interval of early results to windows that can have them.
+func (v variant) withPanes(language string, lateness, early int) variant {
+	if v.operator != timeWindows && v.operator != sessions {
+		return v
 	}
-	if language == "go" && (o == timeWindows || o == sessions) {
-		v.Early = oneOf(r, 0, 60, 120)
+	if !v.ByBatch && (language != "sql" || v.ShowsOpen) {
+		v.Lateness = lateness
+	}
+	if language == "go" {
+		v.Early = early
 	}
 	return v
 }

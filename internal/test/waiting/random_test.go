@@ -59,6 +59,10 @@ func drawTrial(seed uint64) *trial {
 	tr.was, tr.is = drawEdit(r, tr.language)
 	tr.flags = strings.Fields(oneOf(r, "", "", "--accept", "--accept", "--rebuild all", "--accept --rebuild totals"))
 	tr.rounds = drawRounds(r, tr.language)
+	lateness := oneOf(r, 0, 45, 130)
+	early := oneOf(r, 0, 60, 60)
+	tr.was = tr.was.withPanes(tr.language, lateness, early)
+	tr.is = tr.is.withPanes(tr.language, oneOf(r, lateness, lateness, 0, 45), oneOf(r, early, 0, 120, 120))
 	return tr
 }
 
