@@ -28,7 +28,7 @@ func (s *script) sink(root *option, g *setting.Field, q *query) {
 	entry := root.below(q.At, "sinks", q.Name)
 	target := entry.below(q.At, c.Name)
 	format, hasFormat := s.single(q.Options, "format")
-	s.route(q.Options, append(sqlfile.EmitOptions(), "connector", "format"), append([]optionGroup{
+	s.route(q.Options, append([]string{"connector", "format"}, sqlfile.EmitOptions()...), append([]optionGroup{
 		group(c, entry, []string{c.Name}), group(of, entry, nil, "from", "encode"),
 	}, formatGroups(of, entry, "encode", format.Text)...)...)
 	if hasFormat && entry.find("encode") == nil {
