@@ -67,6 +67,8 @@ func (d *updaterDef) check() error {
 		return errors.New("its input has sessions or count windows; use tumbling or sliding windows, or GroupBy and timers")
 	case windows != nil && (windows.hasRetention || windows.HidesOpen):
 		return errors.New("its values end with their windows; remove the options Retention and HideOpenWindows")
+	case windows != nil && (windows.HasLateness() || windows.Early != nil):
+		return errors.New("AllowedLateness and EarlyResults are only for aggregates; remove them, or use Aggregate")
 	case d.hasNilFunction:
 		return errors.New("a function is nil")
 	case d.repeatsHandler:
