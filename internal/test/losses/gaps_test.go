@@ -111,3 +111,16 @@ func TestAnAggregateIsAddedUnderARankingWithoutALoss(t *testing.T) {
 		})
 	}
 }
+
+func TestADeduplicationGetsAnotherKeyFromCompleteInput(t *testing.T) {
+	t.Parallel()
+	p := newProject(t, "shop.sql", deduplicated()+sink("SELECT amount FROM orders"))
+	p.send("orders", event(1, 500, "01:00"))
+	p.run()
+	p.edit("dedup.by = 'id'", "dedup.by = 'id, customer'")
+	first := p.migrate(exitRefused, "--dry-run").Offers[0]
+	p.expect("the losses", []string{summarize(p.migrate(0, first.Args...).Losses)}, "")
+	p.send("orders", event(1, 500, "01:00"), event(2, 20, "02:00"))
+	p.run()
+	p.expect("the amounts", p.delivered("amount"), "20", "500")
+}

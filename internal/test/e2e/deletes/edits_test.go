@@ -87,7 +87,7 @@ func TestAnEmptyStartNamesWhatKeepsTheKeys(t *testing.T) {
 	})
 	t.Run("YAML", func(t *testing.T) {
 		j := withOrders(e2e.NewJob(t, nil, shopInYAML+"  of_counts: {from: counts, steps: [{group_by: n}, {aggregate: {keys: count()}}]}\n"))
-		j.Tells(j.Succeeds("migrate", "--start-empty", "counts"), "state of_counts may miss changes")
+		j.Tells(j.Succeeds("migrate", "--start-empty", "counts"), "state of_counts may get wrong results, because state counts lacks earlier input")
 		j.Succeeds("migrate", "--rebuild", "of_counts")
 		j.Holds("of_counts")
 	})
