@@ -18,9 +18,8 @@ type Change struct {
 	// MayLose is false if only Plan.Parts is wanted, or if the store has no ledger entry and so nothing to lose.
 	MayLose bool
 
-	// Decisions and AcceptLoss are the user's own.
-	Decisions  plandiff.Decisions
-	AcceptLoss []string
+	// Decisions are the user's own.
+	Decisions plandiff.Decisions
 	// IsAutomatic says that the change is settled only with the further decisions that SQL implies.
 	IsAutomatic bool
 	// FollowsDatabase says that no person has made the change, so that nobody could decide it.
@@ -75,6 +74,7 @@ func Assess(c Change) *Plan {
 		a.assessReplacedRows()
 		a.assessDiscarded()
 		a.assessColumns()
+		a.assessNewColumns()
 		a.assessRetention()
 		a.assessReopening()
 	}

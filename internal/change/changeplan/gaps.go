@@ -6,6 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/change/plandiff"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
 )
 
 // A state has a gap if it lacks some of the input that the store has read. Each state and sink after it then has a loss,
@@ -38,6 +39,24 @@ func (a *assessor) loseToGap(name, gap string) {
 		isStated := a.hasLoss(recipient, covering...) || a.Resolution.Fills(recipient.Name) && a.hasLoss(recipient, History)
 		if !isStated {
 			a.loseResults(Loss{Subject: recipient, What: Missed, Text: text}, name)
+		}
+	}
+}
+
+// assessNewColumns finds the tables whose stored rows lack a new column. Only an edited reader can use that column.
+func (a *assessor) assessNewColumns() {
+	for _, t := range a.Resolution.Alterations {
+		name := t.Is.Name
+		isNew := func(c state.Column) bool { return plandiff.ColumnIndex(t.Was.Values, c.Name) < 0 }
+		if !slices.ContainsFunc(t.Is.Values, isNew) || a.Resolution.Empties(name) || !a.Decisions.Accept {
+			continue
+		}
+		text := "has null for a new column in the rows of " + name + " that were read earlier"
+		for _, recipient := range a.recipientsOf(name) {
+			isEdited := func(p Part) bool { return p.Subject == recipient && p.Outcome != Kept }
+			if slices.ContainsFunc(a.plan.Parts, isEdited) {
+				a.lose(Loss{Subject: recipient, What: Missed, Text: text, Needs: Decision{Setting: Accept}, IsDecided: true})
+			}
 		}
 	}
 }

@@ -60,7 +60,7 @@ func TestWhichDecisionsAllowTheLossOfWaitingRows(t *testing.T) {
 		"no row that waits": {isAllowed: true},
 	} {
 		change := removingJoin(t, c.decisions, c.waiting)
-		change.AcceptLoss = c.acceptLoss
+		change.Decisions.AcceptLoss = c.acceptLoss
 		p := Assess(change)
 		if err := p.Permit(nil); (err == nil) != c.isAllowed {
 			t.Errorf("%s: Permit returns %v", name, err)

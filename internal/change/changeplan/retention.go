@@ -19,7 +19,7 @@ func (a *assessor) assessRetention() {
 		s := a.subjectOf(name)
 		text := fmt.Sprintf("would lose its closed windows after %s, which is the default once a sink or a state receives "+
 			"its results; to keep the earlier ones, set the retention of its windows", plan.Duration(plan.DefaultRetention))
-		a.lose(Loss{Subject: s, What: Values, Text: text, Needs: Decision{AcceptLoss, name}, IsDecided: a.names(a.AcceptLoss, s)})
+		a.lose(Loss{Subject: s, What: Values, Text: text, Needs: Decision{AcceptLoss, name}, IsDecided: a.names(a.Decisions.AcceptLoss, s)})
 	}
 }
 

@@ -153,7 +153,7 @@ func (a *assessor) loseResults(l Loss, holder string) {
 	isFilled := slices.Contains(a.Resolution.Filled, holder)
 	givesUpInput := d.FromInput && (d.RebuildAll || isFilled || a.names(slices.Concat(d.Rebuild, d.Backfill), l.Subject))
 	startsEmpty := slices.Contains(a.Fills.Emptied, holder) || a.names(d.StartEmpty, l.Subject)
-	l.IsDecided = l.IsDecided || givesUpInput || startsEmpty || a.FollowsDatabase || a.names(a.AcceptLoss, l.Subject)
+	l.IsDecided = l.IsDecided || givesUpInput || startsEmpty || a.FollowsDatabase || a.names(d.AcceptLoss, l.Subject)
 	a.lose(l)
 }
 

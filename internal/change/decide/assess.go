@@ -28,7 +28,7 @@ func (d *Decision) assess(f *Facts) error {
 	a := &answers{f: f, d: d}
 	d.Plan = changeplan.Assess(changeplan.Change{
 		Was: &was, Is: &is, InSQL: c.Plan.InSQL, MayLose: hasLosses,
-		Decisions: d.decisions, AcceptLoss: o.AcceptLoss, IsAutomatic: o.Automatic && !o.suffices,
+		Decisions: d.decisions, IsAutomatic: o.Automatic && !o.suffices,
 		FollowsDatabase: o.Heals != "" || c.FollowsDatabase(),
 		Resolution:      d.Resolution, Fills: d.Fill, Facts: a, Downstream: definition.Downstream(c.Plan, &is),
 	})

@@ -11,7 +11,6 @@ import (
 	"github.com/tridentd/tridentd/internal/change/changeplan"
 	"github.com/tridentd/tridentd/internal/change/plandiff"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/state"
 )
 
 // A refusal offers the command that costs each table, view and sink the least, and then some other choices. Each is
@@ -81,7 +80,7 @@ func (a *adviser) choose() {
 	}
 	inexact, others := keeping.keptByDecision()
 	if given.Accept && len(keeping.Plan.Losses) == 0 { // the user has chosen to keep those rows
-		inexact, others = keeping.tablesWithNewColumns(), nil
+		inexact, others = nil, nil
 	}
 	asked := plandiff.UserNames(&keeping.Change.Is, given.Rebuild)
 	rebuilding := rebuild(given, slices.Concat(inexact, others))
@@ -225,7 +224,7 @@ func (d *Decision) amended() plan.Migration {
 // keptByDecision returns the user's names of the states that keep their rows only because of a decision. The inexact ones
 // then lack something that a fill from complete input would give them.
 func (d *Decision) keptByDecision() (inexact, others []string) {
-	inexact = slices.Concat(d.Accepted(), d.tablesWithNewColumns())
+	inexact = d.Accepted()
 	for _, l := range d.Plan.Losses {
 		inexact = append(inexact, l.Name)
 	}
@@ -246,17 +245,6 @@ func (d *Decision) fillable(names []string) []string {
 	return slices.DeleteFunc(plandiff.UserNames(is, names), func(name string) bool {
 		return is.State(plandiff.WithSinkStates(is, []string{name})[0]) == nil && is.Sink(name) == nil
 	})
-}
-
-// tablesWithNewColumns names the tables whose stored rows get null in a new column.
-func (d *Decision) tablesWithNewColumns() (tables []string) {
-	for _, a := range d.Alterations {
-		isNew := func(c state.Column) bool { return plandiff.ColumnIndex(a.Was.Values, c.Name) < 0 }
-		if !a.Emptied && slices.ContainsFunc(a.Is.Values, isNew) {
-			tables = append(tables, a.Is.Name)
-		}
-	}
-	return tables
 }
 
 // lossyFills names the fills that lose history, repeat results or give a new state what was deleted.

@@ -121,7 +121,7 @@ func TestAStoredDefinitionIsRecognized(t *testing.T) {
 func TestSuggestedFlagsAreQuotedAndUnambiguous(t *testing.T) {
 	c := changeBetween(t, views{"all": "1"}, views{"all": "2"})
 	m := c.MigrationOf(plandiff.Decisions{Rename: map[string]string{"t": `"a=b"`}, Rebuild: []string{"all", "a b"}})
-	if got, want := storedDecisions(&m), ` --rename 'state:t="a=b"' --rebuild public.all --rebuild 'a b'`; got != want {
+	if got, want := storedDecisions(&m), ` --rename 'state:t="a=b"' --rebuild 'a b' --rebuild public.all`; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 	r, err := plandiff.Resolve(c.Was, c.Is, c.Stored, plandiff.Decisions{Rebuild: []string{"public.all"}})

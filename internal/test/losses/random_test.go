@@ -195,14 +195,12 @@ func (tr *trial) statesLoss(p *changeplan.Plan, r recipient) bool {
 	})
 }
 
-// worthFollowing leaves out repeated commands. It also leaves out those that ask for a new column to be null, except the
-// first command, which must not do so.
+// worthFollowing leaves out repeated commands.
 func (tr *trial) worthFollowing(offers []changeplan.Offer) []changeplan.Offer {
 	some := slices.Clip(offers[:1])
 	for _, o := range offers[1:] {
 		isRepeated := slices.ContainsFunc(some, func(other changeplan.Offer) bool { return slices.Equal(o.Args, other.Args) })
-		leavesNull := tr.addsFee && !slices.Contains(o.Args, "fees")
-		if !isRepeated && !leavesNull {
+		if !isRepeated {
 			some = append(some, o)
 		}
 	}
