@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/change/fill"
+	"github.com/tridentd/tridentd/internal/op/aggregate"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/query"
@@ -84,6 +85,9 @@ func (f *filling) windowsOf(ctx context.Context, name string) ([]fill.Window, er
 		}
 		start, closedAt, err := compute.WindowOf(row.Key, row.Value)
 		if err != nil {
+			return nil, err
+		}
+		if start, err = aggregate.MoveWindow(start, f.edits.delayOf(name)); err != nil {
 			return nil, err
 		}
 		windows = append(windows, fill.Window{Start: start, ClosedAt: closedAt})

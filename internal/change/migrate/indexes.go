@@ -100,13 +100,21 @@ func indexRows(ctx context.Context, snap *pebblestate.Snapshot, index, name stri
 	return snap.Scan(ctx, index, prefix, enc.PrefixEnd(prefix))
 }
 
+// delayOf returns by how much the windows of a kept state move.
+func (e *Edits) delayOf(name string) time.Duration {
+	for _, w := range e.Rewrites {
+		if w.Is.Rows.Name == name {
+			return w.Delay
+		}
+	}
+	return 0
+}
+
 // underName yields the rows that an index has for a stored state, as those of the state that takes its rows.
 func (f *switchRows) underName(index, old, name string) rows {
 	var delay time.Duration
-	for _, w := range f.Rewrites {
-		if w.Is.Rows.Name == name && index == compute.WindowsSchema().Name {
-			delay = w.Delay
-		}
+	if index == compute.WindowsSchema().Name {
+		delay = f.delayOf(name)
 	}
 	lead := len(value.AppendKeyString(nil, old))
 	return mapped(indexRows(f.ctx, f.was, index, old), func(row pebblestate.Row) (pebblestate.Row, error) {

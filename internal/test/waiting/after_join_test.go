@@ -84,6 +84,7 @@ func (a afterJoin) sql(t terms) string {
 		ON p.k = i.k AND p.at BETWEEN i.at AND i.at + interval '%d minutes' WHERE i.k <> 'tick';`
 	query := strings.ReplaceAll(a.query, "ORIGIN", origin.Format("2006-01-02 15:04:05Z"))
 	return sqlSources + fmt.Sprintf(billed, t.kind, t.upper) +
+		"CREATE MATERIALIZED VIEW stored WITH (emit = 'final') AS " + query + ";" +
 		"CREATE TABLE results WITH (connector = 'file', dir = 'results') AS " + query
 }
 
@@ -127,6 +128,11 @@ func TestAnotherIntervalKeepsTheOperatorsAfterTheJoin(t *testing.T) {
 				}
 				slices.SortFunc(all, func(a, b billedRow) int { return a.minute - b.minute })
 				s.expect("the sink", s.written("results", "a", "b"), after.rows(all)...)
+				stored := s.query("SELECT a, b FROM stored")
+				for i, row := range stored {
+					stored[i] = strings.Replace(row, ",", " ", 1)
+				}
+				s.expect("the view", slices.Sorted(slices.Values(stored)), after.rows(all)...)
 			})
 		}
 	}
