@@ -67,7 +67,8 @@ func (a *assessor) discard(was *plan.StateDefinition, refilled []string) {
 	streams := slices.DeleteFunc(a.streamsOf(was), func(source string) bool {
 		return slices.Contains(refilled, a.newSource(source))
 	})
-	if len(streams) == 0 || a.Facts.IsDerived(old) || a.isSucceeded(old) {
+	holdsResults := was.NeedsAllInput || !a.InSQL // a deduplication has only keys
+	if len(streams) == 0 || !holdsResults || a.Facts.IsDerived(old) || a.isSucceeded(old) {
 		return
 	}
 	isDeleted := a.plan.assessed[a.Resolution.NewName(old)]

@@ -28,11 +28,12 @@ func (a *assessor) assessGaps() {
 // loseToGap adds the losses that the gap of one state causes, unless the plan has them already.
 func (a *assessor) loseToGap(name, gap string) {
 	covering := []LossKind{Missed, History}
-	if slices.ContainsFunc(a.Is.Holders, func(h plan.Holder) bool { return h.State == name }) {
+	harm := a.Facts.HarmOfGap(name)
+	if harm != plan.UndeclaredHarm || slices.ContainsFunc(a.Is.Holders, func(h plan.Holder) bool { return h.State == name }) {
 		covering = covering[:1] // besides the past, results that are still to come are affected
 	}
 	for _, recipient := range a.recipientsOf(name) {
-		text := fmt.Sprintf("%s, because %s %s", a.Facts.HarmOfGap(name), a.describe(a.Is, name), gap)
+		text := fmt.Sprintf("%s, because %s %s", harm, a.describe(a.Is, name), gap)
 		if a.returns(name) && (recipient.Name == name || a.Was.RetiredView(recipient.Name) != nil) {
 			text = "lacks any input that was read while it was removed"
 		}

@@ -183,7 +183,7 @@ func (a *assessor) completeSince(name string) (since time.Time) {
 
 // describeAspect says what differs. If a difference has no old or new value, its Aspect is already a full description.
 func describeAspect(d *plandiff.Difference) string {
-	if d.Was == "" && d.Is == "" || d.Aspect == plandiff.BackAgain {
+	if d.Was == "" && d.Is == "" || d.Aspect == plandiff.BackAgain || d.Aspect == "added" {
 		return d.Aspect
 	}
 	return d.Aspect + " changed"

@@ -34,6 +34,8 @@ func (d *Decision) describeSinks() {
 		switch i := slices.IndexFunc(d.Resends, func(o plandiff.Resend) bool { return o.Name == s.Name }); {
 		case i >= 0 && d.Resends[i].Written == nil:
 			text = "the next batch writes all its rows, and deletes none that its destination has"
+		case i >= 0 && d.Resends[i].KeepsClosed:
+			text = "the next batch writes its rows, and deletes those of open windows that it should not have; closed ones stay"
 		case i >= 0:
 			text = "the next batch writes its rows, and deletes those that it should not have"
 		case slices.ContainsFunc(states, d.Fills):

@@ -124,3 +124,43 @@ func TestADeduplicationGetsAnotherKeyFromCompleteInput(t *testing.T) {
 	p.run()
 	p.expect("the amounts", p.delivered("amount"), "20", "500")
 }
+
+func TestRemovingADeduplicationLosesNothing(t *testing.T) {
+	t.Parallel()
+	p := newProject(t, "shop.sql", deduplicated()+totalRevenue)
+	p.send("orders", event(1, 500, "01:00"))
+	p.run()
+	p.expire("orders")
+	p.edit(", dedup.by = 'id'", "")
+	p.expect("the losses", []string{summarize(p.migrate(0, "--accept").Losses)}, "")
+	p.expect("the total", p.rows("SELECT total FROM revenue"), "500")
+}
+
+func TestAPartialDeduplicationNamesItsHarmToASink(t *testing.T) {
+	t.Parallel()
+	p := newProject(t, "shop.yaml", `pipeline: shop
+sources:
+  orders: {file: {paths: [orders-*.jsonl]}, decode: json}
+streams:
+  unique: {from: orders, steps: [{dedup: {by: [id]}}]}
+sinks:
+  out: {from: unique, file: {dir: out}}
+`)
+	p.send("orders", event(1, 500, "01:00"))
+	p.run()
+	p.expire("orders")
+	p.send("orders", event(2, 20, "02:00"))
+	p.run()
+	p.edit("[id]", "[id, customer]")
+	p.says(p.exits(exitUsage, "migrate"), "sink out may get duplicates of earlier rows")
+}
+
+func TestThePlanSaysThatASinkKeepsItsClosedWindows(t *testing.T) {
+	t.Parallel()
+	p := newProject(t, "shop.sql", stream("orders")+`CREATE TABLE out WITH (connector = 'sqlite', path = 'out.db',
+		table = 'out', create_table = true, emit = 'updates') AS `+daily+" HAVING sum(amount) > 10;")
+	p.send("orders", event(1, 500, "01:00"))
+	p.run()
+	p.edit("> 10", "> 100")
+	p.says(p.exits(0, "migrate", "--accept", "--dry-run"), "closed ones stay")
+}

@@ -101,7 +101,8 @@ func TestAnEditLeavesTheRowsOfARemovedViewWithItsQuery(t *testing.T) {
 	j.edit(fmt.Sprintf(sqlPipeline, large))
 	j.accept()
 	j.edit(fmt.Sprintf(sqlPipeline, large) + view)
-	j.accept()
+	j.isRefused("--accept")
+	j.do("migrate", "--accept", "--accept-loss", "large")
 	j.run()
 	j.equals(strings.Replace(first, "x > 400", "x > 400 AND round <> 1", 1), "large")
 }
