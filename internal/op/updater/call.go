@@ -86,9 +86,9 @@ func (c *Call) SetTimer(t Timer) {
 	switch {
 	case t.Clock == c.firing.Clock && t.At <= c.firing.At:
 		c.Fail(fmt.Errorf("SetTimer(%s): a timer can only set timers after its own time", plan.TimeText(t.At)))
-	case c.windows != nil && t.Clock == c.windows.Clock && t.At > c.windows.expiry(c.Window):
+	case c.windows != nil && t.Clock == c.windows.Clock && t.At > c.Window.End:
 		c.Fail(fmt.Errorf("SetTimer(%s): the timer would never fire, because its window ends at %s; set it for that time at the latest",
-			plan.TimeText(t.At), plan.TimeText(c.windows.expiry(c.Window))))
+			plan.TimeText(t.At), plan.TimeText(c.Window.End)))
 	default:
 		c.edit(timerEdit{Timer: t})
 	}

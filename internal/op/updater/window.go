@@ -11,12 +11,7 @@ import (
 type Windows struct {
 	// Clock ends the windows. It is Settings.Clock, or that of Settings.Alarm.
 	Clock plan.Clock
-	// Lateness is how long a window lives after its end, in nanoseconds.
-	Lateness int64
 }
-
-// expiry returns the time until which a window lives.
-func (w *Windows) expiry(of Window) int64 { return opstate.Plus(of.End, w.Lateness) }
 
 // Window is the window [Start, End) of a key, in nanoseconds.
 type Window struct {
@@ -49,7 +44,7 @@ func (o *operator) openWindow(c *plan.KeyContext) error {
 	}
 	o.call.Window = Window{Start: start.Nanos(), End: end.Nanos(), keyBytes: len(c.Key) - len(rest)}
 	t := o.timersOf(o.settings.Windows.Clock)
-	t.end = o.settings.Windows.expiry(o.call.Window)
+	t.end = end.Nanos()
 	if t.count > 0 && t.end != never { // the stored number includes the end
 		t.count--
 	}
