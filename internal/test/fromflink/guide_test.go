@@ -15,6 +15,7 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/engine/enginetest"
 	"github.com/tridentd/tridentd/spec"
+	"github.com/tridentd/tridentd/window"
 )
 
 type Order struct {
@@ -51,6 +52,13 @@ func verdictsOfOrders(orders engine.Stream[Order]) engine.Stream[Verdict] {
 
 const verdictsInSQL = `SELECT id, customer, sum(amount) OVER (PARTITION BY customer ORDER BY at) >= 2000 AS fraud FROM orders
 `
+
+func correctedHours(orders engine.Stream[Order]) engine.Stream[engine.Result[string, int64]] {
+	hourly := engine.GroupByWindow(orders, window.Tumbling(time.Hour), func(o Order) string { return o.Customer }, "customer",
+		engine.AllowedLateness(2*time.Hour))
+	spent := engine.Aggregate(hourly, "spent", agg.SumOf("total", func(o Order) int64 { return o.Amount }))
+	return engine.Updates[int64](spent)
+}
 
 var noon = time.Date(2025, 1, 1, 12, 0, 0, 0, time.UTC)
 
@@ -112,6 +120,17 @@ CREATE TABLE verdicts WITH (connector = 'file', dir = 'verdicts') AS `
 	slices.Sort(verdicts)
 	if !slices.EqualFunc(verdicts, frauds, func(v string, fraud bool) bool { return strings.Contains(v, fmt.Sprint(fraud)) }) {
 		t.Errorf("verdicts: %v", verdicts)
+	}
+}
+
+func TestLateOrdersCorrectAnHour(t *testing.T) {
+	ann := func(amount int) enginetest.Input { return enginetest.Input{"orders": {order(1, "ann", amount)}} }
+	var totals []int64
+	for _, r := range results(t, correctedHours, ann(3), ann(4), enginetest.AdvanceTo(noon.Add(time.Hour)), ann(10)) {
+		totals = append(totals, r.Value)
+	}
+	if !slices.Equal(totals, []int64{7, 17}) {
+		t.Errorf("totals: %v", totals)
 	}
 }
 
