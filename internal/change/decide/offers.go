@@ -229,7 +229,7 @@ func (d *Decision) keptByDecision() (inexact, others []string) {
 		inexact = append(inexact, l.Name)
 	}
 	for _, f := range d.decisions.DropFields {
-		inexact = append(inexact, f.State)
+		others = append(others, f.State)
 	}
 	for _, diff := range d.Differences {
 		if diff.Need != plandiff.Nothing && (diff.Type != nil || diff.Renamed != nil) {
