@@ -39,7 +39,9 @@ func Aggregate[K comparable, T any](g Grouped[K, T], name string, a agg.Aggregat
 
 // declareState implements Aggregate, and describes the state in s.
 func (g *aggregator) declareState(s *stateRows, to []Outside) {
-	p, name, a := g.in.p, g.name, g.a.of
+	p := g.in.p
+	name := g.name
+	a := g.a.of
 	for _, o := range to {
 		WriteThrough(p, name, o)
 	}
@@ -102,7 +104,9 @@ func aggregateNames(cols []state.Column) string { return plantext.Measures(cols)
 // exchange adds e to the pipeline. It gives each task of the stream a combine, which aggregates the task's values by
 // key before it sends them to e.
 func (g *aggregator) exchange(e *plan.Exchange) {
-	p, name, a := g.in.p, g.name, g.a.of
+	p := g.in.p
+	name := g.name
+	a := g.a.of
 	index := len(p.exchanges)
 	p.exchanges = append(p.exchanges, e)
 	e.KeyColumns = g.codec.Columns()

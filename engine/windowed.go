@@ -10,7 +10,9 @@ import (
 
 // sendEach adds e, whose operator maintains keyed windows, to the pipeline, and sends it one delta for each value.
 func (g *aggregator) sendEach(e *plan.Exchange) {
-	p, name, a := g.in.p, g.name, g.a.of
+	p := g.in.p
+	name := g.name
+	a := g.a.of
 	index := len(p.exchanges)
 	p.exchanges = append(p.exchanges, e)
 	e.KeyColumns = g.codec.Columns()

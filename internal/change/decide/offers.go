@@ -143,7 +143,8 @@ func (a *adviser) settle(given plandiff.Decisions) *Decision {
 	var d *Decision
 	for !seen[textOf(&m)] {
 		seen[textOf(&m)] = true
-		if d = a.resolve(&m); d == nil {
+		d = a.resolve(&m)
+		if d == nil {
 			return nil
 		}
 		m = d.amended()

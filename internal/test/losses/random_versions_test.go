@@ -159,7 +159,8 @@ func drawVersions(r *rand.Rand, edits int) []design {
 		was := versions[len(versions)-1]
 		is := was
 		for i, first := range versions[0].chains {
-			if c := &is.chains[i]; !oneIn(r, 4) { // the views that have left return
+			c := &is.chains[i]
+			if !oneIn(r, 4) { // the views that have left return
 				c.hasRowsView = c.hasRowsView || first.hasRowsView
 				c.hasSummaryView = c.hasSummaryView || first.hasSummaryView
 			}

@@ -99,7 +99,8 @@ func TestAnotherIntervalKeepsTheOperatorsAfterTheJoin(t *testing.T) {
 				r := &traffic{Rand: rand.New(rand.NewPCG(1, 2))}
 				minuteOf := map[int64]int{}
 				for i, wait := range waits {
-					if m.upper = wait; i > 0 {
+					m.upper = wait
+					if i > 0 {
 						s.check(s.migrate(after.sql(m.terms), "--accept"))
 					}
 					from, to := i*130, (i+1)*130
