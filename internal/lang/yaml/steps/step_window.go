@@ -62,7 +62,7 @@ func windowField() *setting.Field {
 			},
 			{
 				Name: "zone", Kind: setting.String, Default: "UTC", Example: "zone: Europe/Berlin",
-				Doc: "The time zone of tumbling and sliding windows. Days start at local midnight, and last 23 or 25 " +
+				Doc: "The time zone of tumbling, sliding and monthly windows. Days start at local midnight, and last 23 or 25 " +
 					"hours when clocks change.",
 			},
 			{
@@ -78,7 +78,7 @@ func windowField() *setting.Field {
 			{
 				Name: "allowed_lateness", Kind: setting.Duration, Default: "0s", Example: "allowed_lateness: 1h",
 				Doc: "How long after its end a window closes, in event time. Its results are emitted at its end, and late " +
-					"rows correct them until it closes. They have no event time. Changing this needs a rebuild.",
+					"rows correct them until it closes. No further window can take these results. Changing this needs a rebuild.",
 			},
 			{
 				Name: "early_results", Kind: setting.Duration, Example: "early_results: 5m",
