@@ -361,7 +361,7 @@ func intervalOf(op rel.Operator) string {
 	if j, ok := op.(*rel.Join); ok && j.Interval() {
 		return textOf(j.Within, j.Between)
 	}
-	return textOf(closesOf(op))
+	return textOf(rel.Closes(op))
 }
 
 // settingsOf describes the kind of an operator, and those of its settings that name no column and must not change.

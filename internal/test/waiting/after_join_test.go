@@ -71,6 +71,14 @@ var afterJoins = map[string]afterJoin{
 			return rows
 		},
 	},
+	"running total": {
+		"SELECT id a, count(*) OVER (PARTITION BY id % 3 ORDER BY at) b FROM billed",
+		countOf(func(row, current billedRow) bool { return row.ID%3 == current.ID%3 && row.minute <= current.minute }),
+	},
+	"running total of all": {
+		"SELECT id a, sum(1) OVER (ORDER BY at) b FROM billed",
+		countOf(func(row, current billedRow) bool { return row.minute <= current.minute }),
+	},
 	"range": {
 		"SELECT id a, count(*) OVER (ORDER BY at RANGE interval '45 minutes' PRECEDING) b FROM billed",
 		countOf(func(row, current billedRow) bool {
@@ -91,6 +99,10 @@ func (a afterJoin) sql(t terms) string {
 func TestAnotherIntervalKeepsTheOperatorsAfterTheJoin(t *testing.T) {
 	for name, after := range afterJoins {
 		for kind, waits := range map[string][]int{"inner": {60, 200, 20, 90}, "left": {30, 60, 200}} {
+			hasTwoWaits := strings.HasPrefix(name, "running total") // rows of equal time are ranked after they are counted
+			if hasTwoWaits {
+				waits = slices.Sorted(slices.Values(waits))
+			}
 			t.Run(name+" "+kind, func(t *testing.T) {
 				s := newSite(t)
 				s.name = "billing.sql"
@@ -111,7 +123,7 @@ func TestAnotherIntervalKeepsTheOperatorsAfterTheJoin(t *testing.T) {
 					s.bill(invoices, payments, to)
 					m.bill(invoices, payments, to)
 				}
-				if kind == "left" && name != "second join" { // the rows that become overdue would be late for the operator
+				if hasTwoWaits || kind == "left" && name != "second join" { // the rows that become overdue would be late for the operator
 					text := s.text
 					s.refuses(s.migrate(after.sql(terms{kind, 0, 10}), "--accept"), "sink results")
 					s.text = text
