@@ -94,7 +94,7 @@ func (a *assessor) isSucceeded(old string) bool {
 	was := a.Was.Holders[at]
 	return slices.ContainsFunc(a.Is.Holders, func(h plan.Holder) bool {
 		hasSameReaders := slices.Equal(h.States, was.States) && slices.Equal(h.Sinks, was.Sinks)
-		return hasSameReaders && a.Resolution.Fills(h.State) && !a.lacksInput(h.State) && a.canReplace(h, was)
+		return hasSameReaders && a.Resolution.Fills(h.State) && !a.Fills.IsPartial(h.State) && a.canReplace(h, was)
 	})
 }
 

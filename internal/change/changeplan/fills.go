@@ -140,10 +140,3 @@ func (a *assessor) losesWindows(name string) bool {
 		return windowed != name && isReplayed(name) || isReplayed(windowed) && !a.Facts.KeepsWindows(windowed)
 	})
 }
-
-// lacksInput reports whether a state is filled without some of its input.
-func (a *assessor) lacksInput(name string) bool {
-	return slices.Contains(a.Fills.Emptied, name) || slices.ContainsFunc(a.Fills.Losses, func(e fillplan.Effect) bool {
-		return e.IsOfInput() && slices.Contains(e.States, name)
-	})
-}

@@ -67,7 +67,7 @@ func (a *assessor) gapOf(name string) string {
 	switch {
 	case a.returns(name):
 		return "has missed the input since it was removed"
-	case a.lacksInput(name) && !a.Facts.KeepsWindows(name):
+	case a.Fills.IsPartial(name) && !a.Facts.KeepsWindows(name):
 		return "lacks earlier input"
 	case a.beginsEmpty(name) && a.isUnderWay(name):
 		return "begins without the earlier input"

@@ -27,7 +27,7 @@ func (a *assessor) assessRetention() {
 func (a *assessor) hasFilledReader(name string) bool {
 	return slices.ContainsFunc(a.Resolution.Filled, func(reader string) bool {
 		isOther := a.Is.Roles.Owner(reader) != name
-		return isOther && !a.lacksInput(reader) && plan.ShowsReading(a.Is.State(reader), a.Is.State(name))
+		return isOther && !a.Fills.IsPartial(reader) && plan.ShowsReading(a.Is.State(reader), a.Is.State(name))
 	})
 }
 

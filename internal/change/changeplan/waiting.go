@@ -87,7 +87,7 @@ func (a *assessor) canReplace(h, old plan.Holder) bool {
 	if was == nil || h.Item != old.Item || h.Timing != old.Timing || h.Timing != "" && !a.hasSameClocks(h, old) {
 		return false
 	}
-	isSame := a.Resolution.OldName(h.State) == old.State && !a.isEdited(h.State) && !a.lacksInput(h.State)
+	isSame := a.Resolution.OldName(h.State) == old.State && !a.isEdited(h.State) && !a.Fills.IsPartial(h.State)
 	if (h.IsSensitive || old.IsSensitive) && (!isSame || a.Facts.HasOtherTimers(h.State)) {
 		return false
 	}

@@ -135,6 +135,7 @@ func (d *Decision) settle(f *Facts) (err error) {
 		return err
 	}
 	d.warnOfMeanings()
+	d.warnOfCutSessions()
 	if refusal := d.refusedFinding(); refusal != nil {
 		d.Refusal = refusal
 		return nil

@@ -7,6 +7,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/change/changeplan"
+	"github.com/tridentd/tridentd/internal/change/fillplan"
 	"github.com/tridentd/tridentd/internal/change/plandiff"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -126,7 +127,7 @@ func (c *Change) gainOf(queries []*plan.Relation) (g Gain, err error) {
 		return g, nil
 	}
 	switch fills := rebuilt.expectedFills(r, d); {
-	case fills.LacksInput():
+	case slices.ContainsFunc(fills.Losses, fillplan.Effect.IsOfInput):
 		g.Remedy = phrase.Plain("keep the stored plans unless the sources still hold every record: " +
 			"the ledger has been trimmed, so a rebuild could lose rows")
 	case fills.NeedsInput():

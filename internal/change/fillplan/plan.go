@@ -82,8 +82,11 @@ func (p *Plan) Way(state string) Way { return p.ways[state] }
 // NeedsInput reports whether the sources are read again.
 func (p *Plan) NeedsInput() bool { return len(p.Replayed) > 0 }
 
-// LacksInput reports whether the replay needs input that is gone.
-func (p *Plan) LacksInput() bool { return slices.ContainsFunc(p.Losses, Effect.IsOfInput) }
+// IsPartial reports whether a state is filled without some of its input.
+func (p *Plan) IsPartial(state string) bool {
+	lacksInput := func(e Effect) bool { return e.IsOfInput() && slices.Contains(e.States, state) }
+	return slices.Contains(p.Emptied, state) || slices.ContainsFunc(p.Losses, lacksInput)
+}
 
 // FollowsBatches reports whether the steps can be repeated for the rows that running batches change.
 func (p *Plan) FollowsBatches() bool {

@@ -52,7 +52,7 @@ func (m *migration) newFilling(db *pebblestate.DB, r *resolution, e Edits) *fill
 	if m.o.Reloading { // batches come first
 		env.Procs = max(runtime.GOMAXPROCS(0)-1, 1)
 	}
-	return &filling{migration: m, env: env, r: r, edits: e, freeBefore: pebblestate.FreeBytes(db)}
+	return &filling{migration: m, env: env, r: r, edits: e, cutoffs: plan.Cutoffs{}, freeBefore: pebblestate.FreeBytes(db)}
 }
 
 // memory divides the memory that a fill may use.

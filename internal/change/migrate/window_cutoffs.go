@@ -45,11 +45,10 @@ func (f *filling) windowCutoffs(owners map[string]bool, bySource map[string]miss
 		case !e.CanWithhold(): // it delays the gap that a state upstream leaves
 			cutoff, isCut = cutoffAfter(st, f.latestMissing(e, nil, withheld))
 		}
-		if !isCut {
-			continue
+		if isCut {
+			withheld[name] = latestWithheld(e, cutoff)
 		}
-		withheld[name] = latestWithheld(e, cutoff)
-		if e.CanWithhold() {
+		if isCut && e.CanWithhold() {
 			cutoffs[name] = cutoff
 		}
 	}
@@ -270,9 +269,6 @@ func (f *filling) restoreWindows(ctx context.Context, staged *pebblestate.DB, na
 
 // cutWindows makes the switch store a state's cutoff.
 func (f *filling) cutWindows(name string, cutoff int64) {
-	if f.cutoffs == nil {
-		f.cutoffs = plan.Cutoffs{}
-	}
 	f.cutoffs[name] = cutoff
 	f.r.Warn("%s emits no final results for the windows that began by %s, because they are incomplete",
 		f.label(name), f.lastIncompleteStart(name, cutoff))
