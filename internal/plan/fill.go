@@ -28,6 +28,9 @@ type FillOperator struct {
 	ClosesWindows bool
 	// Forgets says that it drops the rows of closed windows after their retention, so a fill must say when they closed.
 	Forgets bool
+	// ReadsSessions says that some of Rows are sessions. Those are retained in event time, so a backlog can make their
+	// operator drop them long before this one does.
+	ReadsSessions bool
 	// NumbersRows says that the identities of its results depend on the order of its input.
 	NumbersRows bool
 	// Views lists, for some of Rows, the views that keep all results of that operator, with all columns that this one
@@ -63,6 +66,8 @@ type FillStep struct {
 	States []string
 	// Views has the view to read in place of an operator, by the name of that operator: see FillOperator.Views.
 	Views map[string]string
+	// Watermarks has, by the name of its own state, the watermark by which an operator has closed its stored sessions.
+	Watermarks map[string]int64
 	// Tolerant is for a pipeline in SQL that stops at a failing row. The plan instead keeps such rows in failure states
 	// until they are retracted, because its input is incomplete at first. Those states must be empty in the end.
 	Tolerant bool

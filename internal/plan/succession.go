@@ -47,6 +47,8 @@ type Intake struct {
 	Appenders, Updaters []string
 	// Updates is a digest of the steps between the Updaters and the operator.
 	Updates string
+	// Steps is like Updates, but leaves out the columns. It is set only for a view or a sink.
+	Steps string
 }
 
 // RetiredView is a view over a stream that has been removed. Its operators keep their rows, so that it can return.

@@ -123,6 +123,16 @@ func (e *Exchange) HasTimeWindows() bool {
 	return st != nil && (st.Schema.Window != nil || st.Gap > 0)
 }
 
+// ClosesWindowsOf reports whether the clock of the exchange's own state closes windows of the named state.
+func (e *Exchange) ClosesWindowsOf(name string) bool {
+	own := e.OwnState()
+	if own == nil {
+		return false
+	}
+	hasSessions := e.HasTimeWindows() && e.Rows().Gap > 0 && e.Rows().Schema.Name == name
+	return hasSessions || own.Schema.Name == name || own.Schema.Name == RoleSlides.Of(name)
+}
+
 // CanWithhold reports whether a cutoff keeps the exchange from emitting incomplete results as final.
 func (e *Exchange) CanWithhold() bool {
 	st := e.Rows()

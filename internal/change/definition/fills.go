@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/change/fillplan"
 	"github.com/tridentd/tridentd/internal/change/plandiff"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -45,6 +46,7 @@ func (c *Change) request(r *plandiff.Resolution, d plandiff.Decisions) fillplan.
 		return fillplan.Request{}
 	}
 	is := new(Of(c.Plan)) // a remedy can be for another plan than that of c.Is
+	is.Successors = c.Is.Successors
 	q := fillplan.Request{
 		Is: is, Filled: r.Filled, HasRows: c.hasRows(r), Empty: emptyOperators(is, d.StartEmpty),
 		FromInput: d.FromInput, Retimed: r.Retimed,
@@ -82,6 +84,13 @@ func (c *Change) request(r *plandiff.Resolution, d plandiff.Decisions) fillplan.
 // so far does not, because it may have their only copy. The destination of a sink keeps them in any case.
 // whole names the states that have dropped no window.
 func (c *Change) needsOnlyRetained(is *plan.Definition, o plan.FillOperator, whole []string) bool {
+	if copied := c.Was.Companion(o.Name, plan.RoleInputs); o.ReadsSessions && copied != nil && !is.Roles.Is(o.Name, plan.RoleSink) {
+		// Nothing records that a session was dropped, but the view shows it if it selects the same ones as before.
+		return slices.ContainsFunc(is.Successors, func(s plan.Successor) bool {
+			isSame := s.Query == o.Name && s.States == nil && s.Input.Steps == s.OldInput.Steps && len(s.OldInput.Updaters) == 1
+			return isSame && c.history.sessions.HasAllOf(s.OldInput.Updaters[0], copied.Schema.Name)
+		})
+	}
 	mayLackWindows := func(producer string) bool { return !slices.Contains(whole, producer) }
 	if own := is.State(o.Name); own != nil && own.KeepsWindows && slices.ContainsFunc(o.Rows, mayLackWindows) {
 		return false
@@ -121,9 +130,8 @@ func emptyOperators(is *plan.Definition, named []string) (all []string) {
 
 func (c *Change) unreadSources(r *plandiff.Resolution) (unread []string) {
 	for _, s := range c.Plan.Sources {
-		isRenamed := r.OldSource(s.ID) != s.ID
 		resumes := s.Received == nil && c.history.read[s.ID]
-		if !isRenamed && !resumes && sourceIn(&c.Was, s.ID).Name == "" {
+		if r.OldSource(s.ID) == s.ID && !resumes && sourceIn(&c.Was, s.ID).Name == "" {
 			unread = append(unread, s.ID)
 		}
 	}
@@ -135,11 +143,13 @@ type history struct {
 	first, last time.Time       // the timestamps of the ledger's first entry and of its last
 	read        map[string]bool // the sources that a batch has read
 	unconverted []string        // the states that have the format of an earlier release
+	sessions    *compute.StoredSessions
 }
 
 // readHistory sets c.history.
 func (c *Change) readHistory(f *Facts) error {
 	c.history = history{last: f.Head.Time, read: readSources(f.Head.Positions), unconverted: f.unconverted}
+	c.history.sessions = compute.NewStoredSessions(f.ctx, f.db.Snapshot)
 	for e, err := range f.db.Store().Entries(f.ctx, f.First, f.First) {
 		c.history.first = e.Time
 		return err

@@ -74,11 +74,8 @@ func (c *Change) MayLackWindows(name string) bool {
 func (c *Change) wholeWindows(is *plan.Definition, r *plandiff.Resolution) (names []string) {
 	all := c.windowsSince(is, r, time.Time{})
 	for _, s := range is.States {
-		if s.Schema.Window == nil {
-			continue
-		}
 		since, known := all[s.Schema.Name]
-		if !c.HasCommitted || known && c.history.isWithin(since, s.Schema.Window.Retention) {
+		if w := s.Schema.Window; w != nil && (!c.HasCommitted || known && c.history.isWithin(since, w.Retention)) {
 			names = append(names, s.Schema.Name)
 		}
 	}

@@ -36,7 +36,7 @@ type Input struct {
 
 // Window is a tumbling or sliding window of a state.
 type Window struct {
-	Start    []byte    // encoded
+	Start    []byte    // encoded; empty for all rows of the state
 	ClosedAt time.Time // in batch time; zero while it is open
 }
 

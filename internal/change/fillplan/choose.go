@@ -215,7 +215,7 @@ func (c *chooser) prefersReplay(o *operator) bool {
 		return true
 	}
 	isFilled := func(name string) bool { return !c.keeps(name) }
-	if slices.Contains(c.Recent, o.Name) && !slices.ContainsFunc(o.Rows, isFilled) && len(c.Retimed) == 0 {
+	if slices.Contains(c.Recent, o.Name) && !o.ReadsSessions && !slices.ContainsFunc(o.Rows, isFilled) && len(c.Retimed) == 0 {
 		return false // after a longer retention, a replay would give it windows that the other readers have forgotten
 	}
 	lacksView := func(name string) bool { return c.views[name] == "" }

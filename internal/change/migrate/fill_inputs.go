@@ -104,13 +104,8 @@ func (f *filling) closingWatermarks(ctx context.Context, states []string) (map[s
 	}
 	all := map[string]int64{}
 	for _, e := range f.Plan.Exchanges {
-		st := e.OwnState()
-		if st == nil {
-			continue
-		}
-		closes := func(name string) bool { return st.Schema.Name == name || st.Schema.Name == plan.RoleSlides.Of(name) }
-		if slices.ContainsFunc(states, closes) {
-			all[st.Schema.Name] = f.leastWatermark(st, before)
+		if slices.ContainsFunc(states, e.ClosesWindowsOf) {
+			all[e.OwnState().Schema.Name] = f.leastWatermark(e.OwnState(), before)
 		}
 	}
 	return all, nil

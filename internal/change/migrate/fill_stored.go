@@ -49,8 +49,12 @@ func (f *filling) planOf(ctx context.Context, s fillplan.Step) (*plan.Plan, []pl
 	if err != nil {
 		return nil, nil, err
 	}
+	watermarks, err := f.closingWatermarks(ctx, s.Expiring)
+	if err != nil {
+		return nil, nil, err
+	}
 	d, tolerated := f.Plan.RowFiller.Step(plan.FillStep{
-		States: slices.Concat(s.States, repeated), Views: s.Views, Tolerant: f.Plan.InSQL && f.refusesFailures(),
+		States: slices.Concat(s.States, repeated), Views: s.Views, Watermarks: watermarks, Tolerant: f.Plan.InSQL && f.refusesFailures(),
 	})
 	for _, name := range repeated { // the running operator has dealt with its failing rows
 		tolerated = slices.DeleteFunc(tolerated, func(t plan.Tolerated) bool { return t.State == plan.RoleFailures.Of(name) })
@@ -72,7 +76,9 @@ func (f *filling) operatorsOf(ctx context.Context, s fillplan.Step, d *plan.Plan
 			return nil, err
 		}
 		in.NotesClosed = slices.Contains(s.Expiring, name)
-		if !in.NotesClosed {
+		if f.r.Change.Is.State(name).Schema.Window == nil { // sessions are not listed, and the step closes them itself
+			in.Windows = []fill.Window{{}}
+		} else if !in.NotesClosed {
 			in.Windows = slices.DeleteFunc(in.Windows, func(w fill.Window) bool { return w.ClosedAt.IsZero() })
 		}
 		inputs[name] = in

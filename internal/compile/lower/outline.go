@@ -54,6 +54,8 @@ type Intake struct {
 	Appenders, Updaters []string
 	// Updates covers the steps between the Updaters and the operator.
 	Updates string
+	// Steps is like Updates, but leaves out the columns. It is set only for Outline.Results.
+	Steps string
 }
 
 // OutlineOf describes a plan. tables has the present names of the streams that have been renamed since it was made.
@@ -82,7 +84,9 @@ func OutlineOf(root *algebra.Node, tables map[string]string) Outline {
 	}
 	c := o.ofNode[root]
 	columns := o.origins.columns(c, o.results)
-	out.Results.Updates = string(digestOf(o.receive(&out.Results, c, o.origins), columns))
+	steps := o.receive(&out.Results, c, o.origins)
+	out.Results.Steps = string(steps)
+	out.Results.Updates = string(digestOf(steps, columns))
 	out.Computes = string(digestOf(o.origins.rows(c), columns))
 	return out
 }

@@ -75,10 +75,20 @@ func (x *Operator) StoredResults() plan.StoredResults {
 	switch {
 	case x.StoresResults():
 		return plan.AllResults
-	case !aggregates || x.State == nil || a.Windows.Fixed() == nil || a.EmitsOnTime():
-		return plan.NoResults
+	case x.ShowsSessions(), aggregates && x.State != nil && a.Windows.Fixed() != nil && !a.EmitsOnTime():
+		return plan.RetainedWindows
 	}
-	return plan.RetainedWindows
+	return plan.NoResults
+}
+
+// ShowsSessions reports whether an operator sends the updates of its sessions to views and sinks that forget closed ones.
+func (x *Operator) ShowsSessions() bool {
+	a, aggregates := x.Node.(*rel.Aggregate)
+	if !aggregates || a.EmitsOnTime() || a.HoldsEarly() { // the stored rows do not say which results have been sent
+		return false
+	}
+	closesAtEnd := a.Windows.Keyed() && a.Windows.ByEventTime() && !a.Windows.HasLateness()
+	return closesAtEnd && len(x.Followers) > 0 && x.Followers[0].Forgets
 }
 
 // FromRows returns plan.FillOperator.FromRows. inflows are those of the operator.

@@ -1,6 +1,7 @@
 package keyedwindow
 
 import (
+	"cmp"
 	"encoding/binary"
 
 	"github.com/tridentd/tridentd/batch"
@@ -60,6 +61,38 @@ func ReadRow(b []byte) (Row, error) {
 	row := Row{Kind: RowKind(head & (1<<timingShift - 1)), Timing: window.Timing(head >> timingShift), Start: r.Varint(), End: r.Varint()}
 	row.Cells = r.Rest()
 	return row, r.Err()
+}
+
+// StoredSession returns the group and the Update of a row in the output of sessions.
+func StoredSession(key, cells []byte) (group []byte, _ Row, _ error) {
+	start, key, errStart := value.DecodeKey(key)
+	end, group, errEnd := value.DecodeKey(key)
+	if err := cmp.Or(errStart, errEnd); err != nil {
+		return nil, Row{}, err
+	}
+	return group, Row{Kind: Update, Start: start.Nanos(), End: end.Nanos(), Cells: cells}, nil
+}
+
+// AppendIdentity appends what tells a window of a group from all others for the operators downstream.
+func AppendIdentity(dst, group []byte, r Row) []byte {
+	return value.AppendKeyInt(value.AppendKeyInt(append(dst, group...), r.Start), r.End)
+}
+
+// SessionKeyOf returns the key in the output of sessions for the result of AppendIdentity, or nil for any other identity.
+func SessionKeyOf(identity []byte) []byte {
+	for rest := identity; len(rest) > 0; {
+		group := identity[:len(identity)-len(rest)]
+		start, after, err := value.DecodeKey(rest)
+		if err != nil {
+			return nil
+		}
+		end, last, err := value.DecodeKey(after)
+		if err == nil && len(last) == 0 && start.Kind() == value.Int && end.Kind() == value.Int {
+			return sessionKey(nil, start.Int(), end.Int(), group)
+		}
+		rest = after
+	}
+	return nil
 }
 
 // Delta is one value as a session takes it.

@@ -82,6 +82,7 @@ type compiler struct {
 	arguments *catalog.Format         // of a query; nil in a pipeline
 	needs     func(*stages.Step) bool // selects the steps that run; nil for all
 	retracts  bool                    // the tasks take the old rows of an operator, and send retractions
+	closedBy  map[string]int64        // plan.FillStep.Watermarks
 
 	watchedKeys map[*stages.Operator][]watchedKey // nil in a fill
 

@@ -74,6 +74,7 @@ func (v FillPlanner) Needs(states []string) (inputs []string, ok bool) {
 func (v FillPlanner) Step(step plan.FillStep) (_ *plan.Plan, tolerated []plan.Tolerated) {
 	g, c := stages.Cut(v.Logical), newCompiler(v.Catalog, v.Logical)
 	d, _ := g.FillOf(step.States)
+	c.closedBy = step.Watermarks
 	if !step.Tolerant {
 		return c.computing(g, &d, step.Views), nil
 	}
@@ -220,6 +221,10 @@ func (c compiler) fillPlan(g *stages.Graph, d *stages.Fill, views map[string]str
 		}
 	}
 	for _, x := range d.Stored {
+		if x.ShowsSessions() {
+			plan.AddResultsSource(p, all[x.Slot], x.Slot, c.afterSessions(x, all[x.Slot].OwnState()))
+			continue
+		}
 		name, hasView := views[x.Owner()]
 		if !hasView {
 			plan.AddResultsSource(p, all[x.Slot], x.Slot, c.afterChanges(x))

@@ -31,6 +31,7 @@ func (v FillPlanner) describe(x *stages.Operator) plan.FillOperator {
 			v.addPast(&o, in.From)
 		case !slices.Contains(o.Rows, producer.Owner()):
 			o.Rows = append(o.Rows, producer.Owner())
+			o.ReadsSessions = o.ReadsSessions || producer.ShowsSessions()
 			addViews(&o, producer, x.ViewsFor(producer))
 		}
 	}

@@ -50,7 +50,7 @@ func (s *aggregateStage) Row(key, cells []byte) error {
 		if err != nil {
 			return s.malformed(key, err)
 		}
-		s.key = value.AppendKeyInt(value.AppendKeyInt(append(s.key[:0], key...), row.Start), row.End)
+		s.key = keyedwindow.AppendIdentity(s.key[:0], key, row)
 		own = s.key
 		deleted = row.Kind == keyedwindow.Merged
 		final = row.Kind == keyedwindow.Final

@@ -37,13 +37,17 @@ func withOpenSessions(t *testing.T, text string, expires bool) *site {
 }
 
 // sessions returns the key and the total of each row in the table of sessionSink.
-func (s *site) sessions() []string {
+func (s *site) sessions() []string { return s.sessionsBy("k") }
+
+// sessionsBy is sessions with another column in place of the key.
+func (s *site) sessionsBy(column string) []string {
 	s.t.Helper()
 	db, err := sql.Open("sqlite", s.path("results/out.db"))
 	s.check(err)
 	defer db.Close()
 	var rows string
-	s.check(db.QueryRow("SELECT group_concat(k || ' ' || total, ',' ORDER BY k || ' ' || total) FROM results").Scan(&rows))
+	row := column + " || ' ' || total"
+	s.check(db.QueryRow("SELECT group_concat(" + row + ", ',' ORDER BY " + row + ") FROM results").Scan(&rows))
 	return strings.Split(rows, ",")
 }
 
