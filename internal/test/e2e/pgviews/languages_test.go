@@ -107,7 +107,7 @@ func keepsMirror(r *e2e.Replicated, retypeAmount, retypeKey func()) {
 	r.T.Log("keys of another type cannot be deleted")
 	r.SQL("ALTER TABLE orders ALTER id TYPE uuid USING md5(id::text)::uuid")
 	retypeKey()
-	r.FailsWith(batch.CodePlanChanged, "migrate", "--rebuild", "all").Says("sink mirror cannot delete", "--accept --rebuild all")
+	r.FailsWith(batch.CodePlanChanged, "migrate", "--rebuild", "all").Says("sink mirror cannot delete", "--accept --rebuild mirror --rebuild orders")
 	r.SQL("DELETE FROM mirror")
 	r.Succeeds("migrate", "--rebuild", "all", "--accept")
 	catchesUp()
