@@ -1,7 +1,9 @@
 package plan
 
 import (
+	"maps"
 	"slices"
+	"sync"
 
 	"github.com/tridentd/tridentd/internal/change/plantext"
 )
@@ -76,6 +78,31 @@ func (d *Definition) Dependents() func(name string) map[string]bool {
 			}
 		}
 		return found
+	}
+}
+
+// Downstream returns a function that lists what depends on the owner of some states: the other states that the user has
+// named, and the sinks. Both lists are sorted. d is the plan's definition.
+func (p *Plan) Downstream(d *Definition) func(owner string) (states, sinks []string) {
+	inputsOfSinks := p.Report.SinkStates
+	if p.InSQL { // the report describes the plans that the queries had before they took the stored ones
+		inputsOfSinks = d.SinkOperators
+	}
+	index := sync.OnceValue(d.Dependents) // most pipelines have no holder
+	return func(owner string) (states, sinks []string) {
+		dependents := index()(owner)
+		for _, name := range slices.Sorted(maps.Keys(dependents)) {
+			if name != owner && d.Roles.Is(name, RoleNamed) {
+				states = append(states, name)
+			}
+		}
+		isDependent := func(name string) bool { return dependents[d.Roles.Owner(name)] }
+		for _, sink := range slices.Sorted(maps.Keys(inputsOfSinks)) {
+			if slices.ContainsFunc(inputsOfSinks[sink], isDependent) {
+				sinks = append(sinks, sink)
+			}
+		}
+		return states, sinks
 	}
 }
 

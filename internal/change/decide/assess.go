@@ -30,7 +30,7 @@ func (d *Decision) assess(f *Facts) error {
 		Was: &was, Is: &is, InSQL: c.Plan.InSQL, MayLose: hasLosses,
 		Decisions: d.decisions, IsAutomatic: o.Automatic && !o.suffices,
 		FollowsDatabase: o.Heals != "" || c.FollowsDatabase(),
-		Resolution:      d.Resolution, Fills: d.Fill, Facts: a, Downstream: definition.Downstream(c.Plan, &is),
+		Resolution:      d.Resolution, Fills: d.Fill, Facts: a, Downstream: c.Plan.Downstream(&is),
 	})
 	if a.err != nil {
 		return a.err

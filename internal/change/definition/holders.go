@@ -1,9 +1,7 @@
 package definition
 
 import (
-	"maps"
 	"slices"
-	"sync"
 
 	"github.com/tridentd/tridentd/internal/change/plandiff"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -11,7 +9,7 @@ import (
 
 // HoldersOf returns plan.Definition.Holders for a plan with the definition d. The result is never nil.
 func HoldersOf(p *plan.Plan, d *plan.Definition) []plan.Holder {
-	downstream := Downstream(p, d)
+	downstream := p.Downstream(d)
 	all := []plan.Holder{}
 	for _, e := range p.Exchanges {
 		h, holds := e.Holder()
@@ -32,31 +30,6 @@ func HoldersOf(p *plan.Plan, d *plan.Definition) []plan.Holder {
 	return all
 }
 
-// Downstream returns a function that lists what depends on the owner of some states: the other states that the user has
-// named, and the sinks. Both lists are sorted. d is the plan's definition.
-func Downstream(p *plan.Plan, d *plan.Definition) func(owner string) (states, sinks []string) {
-	inputsOfSinks := p.Report.SinkStates
-	if p.InSQL { // the report describes the plans that the queries had before they took the stored ones
-		inputsOfSinks = d.SinkOperators
-	}
-	index := sync.OnceValue(d.Dependents) // most pipelines have no holder
-	return func(owner string) (states, sinks []string) {
-		dependents := index()(owner)
-		for _, name := range slices.Sorted(maps.Keys(dependents)) {
-			if name != owner && d.Roles.Is(name, plan.RoleNamed) {
-				states = append(states, name)
-			}
-		}
-		isDependent := func(name string) bool { return dependents[d.Roles.Owner(name)] }
-		for _, sink := range slices.Sorted(maps.Keys(inputsOfSinks)) {
-			if slices.ContainsFunc(inputsOfSinks[sink], isDependent) {
-				sinks = append(sinks, sink)
-			}
-		}
-		return states, sinks
-	}
-}
-
 func readsOnlyTables(d *plan.Definition, state string) bool {
 	isStream := func(source string) bool { return !plandiff.IsTable(d, source) }
 	return !slices.ContainsFunc(d.SourcesOf(d.State(state).Paths), isStream)
@@ -67,6 +40,6 @@ func (c *Change) HasRead(source string) bool { return c.history.read[source] }
 
 // RemainingSinksAfter names the sinks that depend on a state of the new pipeline, and that the previous one has had too.
 func (c *Change) RemainingSinksAfter(state string) []string {
-	_, sinks := Downstream(c.Plan, &c.Is)(state)
+	_, sinks := c.Plan.Downstream(&c.Is)(state)
 	return slices.DeleteFunc(sinks, func(name string) bool { return !c.Was.HasSink(name) })
 }

@@ -20,7 +20,7 @@ func newNamer(p *plan.Plan) *namer {
 	n := &namer{plan: p}
 	n.definition = sync.OnceValue(func() *plan.Definition { return new(definition.Of(p)) })
 	n.dependents = sync.OnceValue(func() func(string) map[string]bool { return n.definition().Dependents() })
-	n.downstream = sync.OnceValue(func() func(string) ([]string, []string) { return definition.Downstream(p, n.definition()) })
+	n.downstream = sync.OnceValue(func() func(string) ([]string, []string) { return p.Downstream(n.definition()) })
 	return n
 }
 
