@@ -10,8 +10,10 @@
 package early
 
 import (
+	"cmp"
 	"context"
 	"slices"
+	"sort"
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
@@ -31,13 +33,19 @@ type Operator struct {
 
 	changes  []change
 	index    map[bounds]int // of changes
+	merged   []bounds       // the sessions that the batch has removed, in the aggregate's order
+	urgent   []bounds       // see listUrgent
 	rows     keyedwindow.Output
 	val, buf []byte
 }
 
 type bounds struct{ start, end int64 }
 
-func (b bounds) overlaps(o bounds) bool { return b.start < o.end && o.start < b.end }
+// overlapsAny reports whether b overlaps one of some bounds. It may miss one unless their starts and their ends ascend.
+func (b bounds) overlapsAny(all []bounds) bool {
+	after := sort.Search(len(all), func(i int) bool { return all[i].start >= b.end })
+	return after > 0 && all[after-1].end > b.start
+}
 
 // change is the latest row of a window that has not been emitted.
 type change struct {
@@ -90,6 +98,9 @@ func (o *Operator) take(c *plan.KeyContext, delta []byte, holds bool) error {
 	}
 	next := change{bounds: bounds{r.Start, r.End}, row: delta}
 	i, isKnown := o.index[next.bounds]
+	if r.Kind == keyedwindow.Merged {
+		o.merged = append(o.merged, next.bounds)
+	}
 	wasAdded := isKnown && o.changes[i].kind == added
 	switch {
 	case r.Kind == keyedwindow.Final || r.Timing > window.Early:
@@ -98,7 +109,7 @@ func (o *Operator) take(c *plan.KeyContext, delta []byte, holds bool) error {
 		next.kind = settled
 	case r.Kind == keyedwindow.Merged:
 		next.kind = removed
-	case wasAdded || !isKnown && holds && o.overlapsAny(next.bounds, removed):
+	case wasAdded || !isKnown && holds && next.overlapsAny(o.merged):
 		// Open sessions never overlap, so this one has replaced the removed one. Knowing that keeps the list short while a
 		// session grows.
 		next.kind = added
@@ -116,20 +127,32 @@ func (o *Operator) add(next change) {
 	o.changes = append(o.changes, next)
 }
 
-func (o *Operator) overlapsAny(b bounds, kind changeKind) bool {
-	return slices.ContainsFunc(o.changes, func(other change) bool { return other.kind == kind && other.overlaps(b) })
+// listUrgent lists the bounds of the urgent changes by their starts. Each gets the latest end so far, so that the ends
+// ascend too.
+func (o *Operator) listUrgent() {
+	o.urgent = o.urgent[:0]
+	for _, x := range o.changes {
+		if x.kind == urgent {
+			o.urgent = append(o.urgent, x.bounds)
+		}
+	}
+	slices.SortFunc(o.urgent, func(a, b bounds) int { return cmp.Compare(a.start, b.start) })
+	for i := 1; i < len(o.urgent); i++ {
+		o.urgent[i].end = max(o.urgent[i].end, o.urgent[i-1].end)
+	}
 }
 
 // release emits the changes, removals first. If the operator holds, it emits only the urgent ones and the removals of the
 // sessions that those replace.
 func (o *Operator) release(c *plan.KeyContext, key []byte, holds bool) (hasEmittedEarly bool, _ error) {
+	o.listUrgent()
 	for _, removals := range [...]bool{true, false} {
 		for i := range o.changes {
 			x := &o.changes[i]
 			if x.kind == settled || removals != (x.kind == removed) {
 				continue
 			}
-			if holds && x.kind != urgent && (x.kind != removed || !o.overlapsAny(x.bounds, urgent)) {
+			if holds && x.kind != urgent && (x.kind != removed || !x.overlapsAny(o.urgent)) {
 				continue
 			}
 			if err := o.emit(c, key, x); err != nil {
@@ -172,6 +195,7 @@ func (o *Operator) load(val []byte) (until int64, _ error) {
 	}
 	clear(o.changes)
 	o.changes = o.changes[:0]
+	o.merged = o.merged[:0]
 	if val == nil {
 		return plan.NoWake, nil
 	}
