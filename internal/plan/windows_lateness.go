@@ -11,6 +11,9 @@ import (
 // A window ends when its clock reaches its end, and closes an allowed lateness after that. In between it still takes
 // rows. See docs/adr/0080-a-window-ends-before-it-closes.md.
 
+// maxAllowedLateness keeps the closing time of a window representable.
+const maxAllowedLateness = 100 * 365 * 24 * time.Hour
+
 // CheckLateness returns why the windows cannot have their AllowedLateness, or nil.
 func (w *Windows) CheckLateness() error {
 	switch {
@@ -18,6 +21,8 @@ func (w *Windows) CheckLateness() error {
 		return nil
 	case w.AllowedLateness < 0:
 		return errors.New("the allowed lateness is negative")
+	case w.AllowedLateness > maxAllowedLateness:
+		return errors.New("the allowed lateness is longer than 100 years, so no window could close")
 	case !w.ByEventTime():
 		return errors.New("an allowed lateness needs windows in event time, because nothing is late for others")
 	case w.HidesOpen:

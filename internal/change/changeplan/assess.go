@@ -52,7 +52,7 @@ type Facts interface {
 	MayLackWindows(state string) bool
 	// Followers names the states of the new pipeline that are computed from the current rows of one.
 	Followers(state string) []string
-	// HasOtherTimers reports whether the fill of an updater is known to set other timers than the store has.
+	// HasOtherTimers reports whether a fill sets other timers than the store has. For early results, that is assumed.
 	HasOtherTimers(state string) bool
 }
 

@@ -115,7 +115,7 @@ func (a *answers) Followers(name string) []string {
 
 // HasOtherTimers implements changeplan.Facts.
 func (a *answers) HasOtherTimers(name string) bool {
-	return slices.Contains(a.f.survey.otherTimers, name)
+	return slices.Contains(a.f.survey.otherTimers, name) || a.d.Change.Is.Companion(name, plan.RoleEarly) != nil
 }
 
 // HasRead implements changeplan.Facts.

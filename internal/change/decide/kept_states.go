@@ -23,6 +23,12 @@ func (d *Decision) checkKeptStates(f *Facts) (*batch.Error, error) {
 	if retimed := d.checkRetimed(); retimed != nil {
 		return retimed, nil
 	}
+	for _, name := range d.Fill.Scratch {
+		if d.Roles.Is(name, plan.RoleEarly) { // the filled states would never get what only the replay holds back
+			return d.needsRebuild(name, phrase.Of("windows with early results must be rebuilt with whatever is filled from them: %s",
+				phrase.And(plandiff.UserNames(&d.Change.Is, []string{name})))), nil
+		}
+	}
 	cells, err := d.checkCells(f)
 	return cmp.Or(cells, waiting), err
 }

@@ -227,7 +227,7 @@ func (o *Operator) DescribeRetention() (waiting, output string) {
 
 // Holds implements plan.Holding. Besides new values, the removals of sessions wait here, which nothing would repeat.
 func (*Operator) Holds(*plan.State) (plan.Holder, bool) {
-	return plan.Holder{Item: "early result", IsUntimed: true}, true
+	return plan.Holder{Item: "early result", Timing: "interval", IsSensitive: true, IsUntimed: true}, true
 }
 
 // HarmOfGap implements plan.Remembering. Without earlier input, the operator only emits its next results sooner.

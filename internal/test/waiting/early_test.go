@@ -74,3 +74,40 @@ sinks:
 		})
 	}
 }
+
+// A replay under the longer interval holds back a removal that the running operator has emitted long ago.
+func TestAReaderOfEarlySessionsIsFilledOnlyWithThem(t *testing.T) {
+	version := func(early string, totals ...string) string {
+		streams := []string{"op: {from: invoices, steps: [{filter: k != \"tick\"}, {window: {session: 30m" + early +
+			"}}, {aggregate: {id: sum(id)}, emit: updates}]}"}
+		for _, name := range totals {
+			streams = append(streams, yamlTotal(name, "op"))
+		}
+		return yamlWith(streams...)
+	}
+	for name, is := range map[string]string{
+		"rebuilt": version(", early_results: 1h", "totals"),
+		"added":   version(", early_results: 1h", "totals", "others"),
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t)
+			s.name, s.text = "billing.yaml", version("", "totals")
+			s.send(input{"invoices": {event{1, "a", minute(5)}}})
+			s.send(input{"invoices": {event{4, "a", minute(2)}}})
+			s.text = is
+			s.check(s.migrate(is, s.offers(nil)[0].Args...))
+			s.bill([]event{{10, "a", minute(8)}}, nil, 300)
+			s.expect("the total", s.query("SELECT s FROM totals"), "15")
+			if name == "added" {
+				s.expect("the new total", s.query("SELECT s FROM others"), "15")
+			}
+		})
+	}
+}
+
+func TestAnAllowedLatenessThatCannotEndIsRefused(t *testing.T) {
+	s := newSite(t)
+	s.name, s.text = "billing.yaml", earlyVersions["yaml"]("1h, allowed_lateness: 2400000h")
+	_, err := s.execute("run", "--until", "caught-up", "--listen", "off")
+	s.refuses(err, "longer than 100 years")
+}
