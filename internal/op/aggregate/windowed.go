@@ -64,6 +64,8 @@ func (a Retracting) InstallWindowed(results *plan.Exchange, slot int, step strin
 // one without rows. It keeps a group until the clock is the retention past its end, because after a rebuild with
 // a new source, the clock can be behind the windows that have been emitted.
 type windowed struct {
+	plan.HoldsNothing // the exchange of the results stands for its open windows
+
 	groups *aggregate
 	window *state.Window
 	late   lateChanges

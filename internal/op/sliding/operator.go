@@ -48,6 +48,8 @@ const (
 // first windows of the next block. When that block begins, its remainders are accumulated from the longest to the
 // shortest. A window is then the running result, merged with one of those.
 type operator struct {
+	plan.HoldsNothing // the exchange of the results stands for its open windows
+
 	windows Windows
 	c       *plan.KeyContext
 	phase   int64 // where the group's blocks begin. It varies, so that the groups do not all accumulate in one batch
