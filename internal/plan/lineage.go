@@ -98,12 +98,21 @@ func (p *Plan) Downstream(d *Definition) func(owner string) (states, sinks []str
 		}
 		isDependent := func(name string) bool { return dependents[d.Roles.Owner(name)] }
 		for _, sink := range slices.Sorted(maps.Keys(inputsOfSinks)) {
-			if slices.ContainsFunc(inputsOfSinks[sink], isDependent) {
+			if slices.ContainsFunc(inputsOfSinks[sink], isDependent) || p.readsTable(sink, owner) {
 				sinks = append(sinks, sink)
 			}
 		}
 		return states, sinks
 	}
+}
+
+// readsTable reports whether a query in SQL reads a table, or looks it up.
+func (p *Plan) readsTable(query, name string) bool {
+	if !p.InSQL {
+		return false
+	}
+	table := p.Outline.Relation(name)
+	return table != nil && table.Kind == KindTable && slices.Contains(p.Outline.Upstream(query), table)
 }
 
 // SourcesFor returns, sorted, the sources whose records the given states depend on. Unlike the paths of a state, that

@@ -140,7 +140,7 @@ func TestAPartialDeduplicationNamesItsHarmToASink(t *testing.T) {
 	t.Parallel()
 	p := newProject(t, "shop.yaml", `pipeline: shop
 sources:
-  orders: {file: {paths: [orders-*.jsonl]}, decode: json}
+  orders: {file: {paths: [orders-*.jsonl]}, decode: json, types: {id: int}}
 streams:
   unique: {from: orders, steps: [{dedup: {by: [id]}}]}
 sinks:
