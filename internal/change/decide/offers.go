@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/change/changeplan"
 	"github.com/tridentd/tridentd/internal/change/plandiff"
@@ -125,13 +126,16 @@ func improve(base *Decision, names []string, try func(names []string) *Decision)
 	return base
 }
 
-// startEmpty settles the user's decisions of d, with an empty start in place of some fills.
+// startEmpty settles the user's decisions of d, with an empty start in place of some fills and of those that share their
+// operators.
 func (a *adviser) startEmpty(d *Decision, names []string) *Decision {
 	given := d.decisions
 	given.FromInput = false
 	given.RebuildAll = false
 	given.AcceptLoss = a.refused.decisions.AcceptLoss
-	given.StartEmpty = union(given.StartEmpty, plandiff.WithSinkStates(&d.Change.Is, names))
+	isKept := func(state string) bool { return !d.Roles.IsOperator(state) || !d.Fills(state) }
+	sharing := plandiff.UserNames(&d.Change.Is, slices.DeleteFunc(slices.Sorted(maps.Keys(d.lineage(names))), isKept))
+	given.StartEmpty = union(given.StartEmpty, plandiff.WithSinkStates(&d.Change.Is, names), sharing)
 	return a.settle(given)
 }
 
@@ -152,6 +156,10 @@ func (a *adviser) settle(given plandiff.Decisions) *Decision {
 	if d.Refusal != nil {
 		return nil
 	}
+	m.AcceptLoss = slices.DeleteFunc(slices.Clone(m.AcceptLoss), func(name string) bool { // a later fill may have ended its loss
+		return !slices.ContainsFunc(d.Plan.Losses, func(l changeplan.Loss) bool { return l.Name == relname.Canonical(name) || l.Name == name })
+	})
+	d = cmp.Or(a.resolve(&m), d)
 	m.Accept = a.refused.decisions.Accept
 	if !(Request{}).With(&m).Decides() { // a declaration needs a decision
 		return d
