@@ -194,7 +194,7 @@ func TestAnotherQueryIsNotTheReturnOfARemovedView(t *testing.T) {
 				"SELECT page, count(*) AS n FROM taps GROUP BY page;",
 			} {
 				j.Put("shop.sql", e2e.ShopTables+taps+"CREATE MATERIALIZED VIEW pages AS "+other)
-				j.Tells(j.ExitsWith(2, "reload"), "--rebuild pages")
+				j.Tells(j.ExitsWith(2, "reload"), "view pages loses the rows that were kept under its name")
 				j.Holds("pages", "x,1")
 			}
 			j.Put("shop.sql", e2e.ShopTables+e2e.PagesView)

@@ -43,6 +43,8 @@ type Facts interface {
 	HasInput(source string) bool
 	// IsDerived reports whether a stored state only repeats what another state or a destination holds.
 	IsDerived(state string) bool
+	// ReplacesKeptRows reports whether a new view in SQL has the name of another one that was removed with its rows kept.
+	ReplacesKeptRows(view string) bool
 	// HarmOfGap is plan.Exchange.HarmOfGap for a state of the new pipeline.
 	HarmOfGap(state string) string
 	// KeepsWindows reports whether a state that is filled from partial input keeps its stored rows of the incomplete

@@ -21,6 +21,14 @@ func (a *assessor) assessDiscarded() {
 			a.lose(Loss{Subject: s, What: Rows, Text: "loses all its rows", Needs: Decision{Drop, name}, IsDecided: true})
 		}
 	}
+	isRestored := func(operator string) bool { return r.Keeps(operator) && a.Was.State(r.OldName(operator)) == nil }
+	for _, name := range r.Filled {
+		isView := a.InSQL && a.Is.Roles.Is(name, plan.RoleNamed)
+		if isView && a.Facts.ReplacesKeptRows(name) && !slices.ContainsFunc(a.Is.State(name).Joins, isRestored) {
+			const text = "loses the rows that were kept under its name"
+			a.lose(Loss{Subject: a.subjectOf(name), What: Rows, Text: text, Needs: Decision{Rebuild, name}, IsDecided: true})
+		}
+	}
 	dropped := a.Resolution.Dropped()
 	for i := range a.Was.States {
 		was := &a.Was.States[i]

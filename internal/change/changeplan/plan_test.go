@@ -19,6 +19,7 @@ func (waitingRows) HasRead(string) bool                 { return true }
 func (waitingRows) HasInput(string) bool                { return false }
 func (waitingRows) IsDerived(string) bool               { return false }
 func (waitingRows) HarmOfGap(string) string             { return plan.UndeclaredHarm }
+func (waitingRows) ReplacesKeptRows(string) bool        { return false }
 func (waitingRows) KeepsWindows(string) bool            { return false }
 func (waitingRows) MayLackWindows(string) bool          { return false }
 func (waitingRows) Followers(string) []string           { return nil }

@@ -83,6 +83,9 @@ type answers struct {
 // IsDerived implements changeplan.Facts.
 func (a *answers) IsDerived(name string) bool { return a.d.Change.IsDerived(name) }
 
+// ReplacesKeptRows implements changeplan.Facts.
+func (a *answers) ReplacesKeptRows(name string) bool { return a.d.Change.ReplacesKeptRows(name) }
+
 // HarmOfGap implements changeplan.Facts.
 func (a *answers) HarmOfGap(name string) string {
 	for _, e := range a.d.Change.Plan.Exchanges {

@@ -59,7 +59,7 @@ func (c *Change) mayFill(d *plandiff.Difference) bool {
 	if plandiff.IsTable(&c.Is, d.Name) || plandiff.IsTable(&c.Was, d.Name) {
 		return false
 	}
-	if d.Sink == "" && c.replacesKeptRows(c.Is.Roles.Owner(d.Name)) {
+	if d.Sink == "" && c.ReplacesKeptRows(c.Is.Roles.Owner(d.Name)) {
 		return false
 	}
 	was, is := c.Was.State(d.Name), c.Is.State(d.Name)
@@ -71,9 +71,9 @@ func (c *Change) mayFill(d *plandiff.Difference) bool {
 	})
 }
 
-// replacesKeptRows reports whether a new view takes the name of a table or of another view that was removed earlier, and
+// ReplacesKeptRows reports whether a new view takes the name of a table or of another view that was removed earlier, and
 // whose rows are kept. Only a view with the same query and columns is the one that was removed.
-func (c *Change) replacesKeptRows(name string) bool {
+func (c *Change) ReplacesKeptRows(name string) bool {
 	is := c.Is.State(name)
 	at := slices.IndexFunc(c.Stored, func(s state.Schema) bool { return s.Name == name })
 	if at < 0 || is == nil || c.Is.Roles.IsOperator(name) || c.Was.State(name) != nil {
