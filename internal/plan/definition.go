@@ -131,6 +131,16 @@ type RecordVersions struct {
 // SinkFlow returns the name of a sink's Flow.
 func SinkFlow(sink string) string { return "sink " + sink }
 
+// SinkNames names the pipeline's sinks.
+func (d *Definition) SinkNames() (names []string) {
+	for _, f := range d.Flows {
+		if _, name := f.Subject(); f.Name == SinkFlow(name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
 // HasSink reports whether the pipeline has a sink with a name.
 func (d *Definition) HasSink(name string) bool {
 	flow := SinkFlow(name)

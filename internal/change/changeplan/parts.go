@@ -44,7 +44,7 @@ func (a *assessor) parts() []Part {
 			list.add(Part{Subject: a.subjectOf(name), Outcome: Kept})
 		}
 	}
-	for _, name := range sinksOf(a.Is) {
+	for _, name := range a.Is.SinkNames() {
 		list.add(Part{Subject: Subject{plandiff.Sink, name}, Outcome: Kept})
 	}
 	return list.parts
@@ -61,16 +61,6 @@ func (a *assessor) addAffected(list *partList) {
 			list.add(Part{Subject: subject, Outcome: Changed})
 		}
 	}
-}
-
-// sinksOf names the sinks of a definition.
-func sinksOf(d *plan.Definition) (names []string) {
-	for _, f := range d.Flows {
-		if kind, name := f.Subject(); kind == plandiff.Sink {
-			names = append(names, name)
-		}
-	}
-	return names
 }
 
 // partList merges what several steps say about the same subject.

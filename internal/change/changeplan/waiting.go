@@ -21,7 +21,7 @@ func (a *assessor) assessWaiting() {
 		return
 	}
 	r := a.Resolution
-	for _, name := range sinksOf(a.Is) {
+	for _, name := range a.Is.SinkNames() {
 		isCorrected := r.Resent(name) && !r.FollowsRejoined(a.Is.SinkOperators[name])
 		if a.Was.HasSink(name) && !isCorrected {
 			feeds := func(h plan.Holder) bool { return slices.Contains(h.Sinks, name) }

@@ -117,19 +117,12 @@ func rowConverter(from, to []state.Column) func(row []byte) ([]byte, error) {
 	}
 }
 
-// reportSinks says what becomes of the sinks downstream of the states that a migration recomputes.
+// reportSinks warns of each sink that is not corrected, although a migration recomputes a state before it.
 func (t *Target) reportSinks(r *plandiff.Resolution) {
 	for _, s := range t.Plan.Sinks {
-		states := slices.DeleteFunc(slices.Clone(t.Plan.Report.SinkStates[s.Name]), func(name string) bool {
-			return !r.Fills(name)
-		})
-		slices.Sort(states)
-		switch i := slices.IndexFunc(r.Resends, func(o plandiff.Resend) bool { return o.Name == s.Name }); {
-		case i >= 0 && r.Resends[i].Written == nil:
-			t.notef("the next batch writes all rows of sink %s, and deletes none that its destination has", s.Name)
-		case i >= 0:
-			t.notef("the next batch writes the rows of sink %s, and deletes those that its query no longer has", s.Name)
-		case len(states) > 0:
+		isKept := func(name string) bool { return !r.Fills(name) }
+		states := slices.DeleteFunc(slices.Sorted(slices.Values(t.Plan.Report.SinkStates[s.Name])), isKept)
+		if len(states) > 0 && !r.Resent(s.Name) {
 			t.warnf("sink %s is downstream of %s and is not corrected: what it has written stays, including "+
 				"rows that are now wrong or deleted. Correct its destination yourself, or start over: empty the "+
 				"destinations of all sinks, move %s away and %s, which reads what the sources still hold",
