@@ -172,7 +172,7 @@ func TestAClusterChecksTheStoredValuesOfAStateThatReturns(t *testing.T) {
 		j.Run(0)
 	}
 
-	j.Rewrite(b, head+e2e.Lines(counts, meanOf("1.5"), "migration: {name: return, accept: true}"))
+	j.Rewrite(b, head+e2e.Lines(counts, meanOf("1.5"), "migration: {name: return, accept: true, accept_loss: total}"))
 	j.Tells(j.ExitsWith(3, "migrate", "--dry-run"), refusal)
 	refused := startWorker(j, "refused")
 	refused.AwaitStop(batch.CodePlanChanged)
@@ -194,7 +194,7 @@ func TestAStateReturnsThatWasRemovedBeforeTheMoveToACluster(t *testing.T) {
 	for _, text := range []string{
 		alone + e2e.Lines(counts, other),
 		head + e2e.Lines(other),
-		head + e2e.Lines(counts, other, "migration: {name: return, accept: true}"),
+		head + e2e.Lines(counts, other, "migration: {name: return, accept: true, accept_loss: counts}"),
 	} {
 		j.Rewrite(b, text)
 		b.Produce("t", "a")
