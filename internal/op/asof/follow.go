@@ -46,6 +46,9 @@ type follow struct {
 	out     []byte
 }
 
+// HarmOfGap implements plan.Remembering. Unlike a Wait, the operator needs the earlier rows to pass on their retractions.
+func (*follow) HarmOfGap() string { return "may miss the retractions of earlier rows" }
+
 // Key implements plan.Operator.
 func (o *follow) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byte, keep bool, err error) {
 	var waiting int64
