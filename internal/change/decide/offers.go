@@ -235,7 +235,9 @@ func (d *Decision) amended() plan.Migration {
 func (d *Decision) keptByDecision() (inexact, others []string) {
 	inexact = d.Accepted()
 	for _, l := range d.Plan.Losses {
-		inexact = append(inexact, l.Name)
+		if l.Kind != plandiff.Sink || l.Needs.Setting != changeplan.Accept { // no fill of a sink ends such a loss
+			inexact = append(inexact, l.Name)
+		}
 	}
 	for _, f := range d.decisions.DropFields {
 		others = append(others, f.State)

@@ -87,7 +87,7 @@ func TestATableIsRebuiltForANewColumnThatASinkLooksUp(t *testing.T) {
 	p := withExpiredOrders(t, "shop.sql", stream("orders")+customers+
 		sink("SELECT o.id FROM orders o JOIN customers FOR SYSTEM_TIME AS OF proctime() c USING (customer)"))
 	p.edit("KEY, id int", "KEY, id int, amount int", "SELECT o.id", "SELECT o.id, c.amount")
-	p.expect("the losses of accept alone", []string{summarize(p.migrate(0, "--accept", "--dry-run").Losses)}, " missed out missed customers")
+	p.expect("the losses of accept alone", []string{summarize(p.migrate(0, "--accept", "--dry-run").Losses)}, " missed customers missed out")
 	p.takesFirstOffer("--accept --rebuild customers:")
 	p.send("orders", event(3, 1, "03:00"))
 	p.run()
