@@ -110,13 +110,17 @@ func TestAnImpureKeyIsFound(t *testing.T) {
 	expectError(t, err, batch.CodeNotDeterministic, "only the second time")
 }
 
-func TestReplayTestsAskOnce(t *testing.T) {
+func TestDeterministicAsksOnce(t *testing.T) {
 	s := new(service)
 	build := func() *engine.Pipeline { return scoring(s.ask, nil) }
 	enginetest.Deterministic(t, build, enginetest.Input{"in": {"1", "8", "2"}}, enginetest.Input{"in": {"15"}})
 	expect(t, "answers", len(s.keys), 3)
-	replaytest.Verify(t, build, replaytest.Live{})
-	expect(t, "answers", len(s.keys), 3+7)
+}
+
+func TestVerifyAsksOnce(t *testing.T) {
+	s := new(service)
+	replaytest.Verify(t, func() *engine.Pipeline { return scoring(s.ask, nil) }, replaytest.Live{})
+	expect(t, "answers", len(s.keys), 7)
 }
 
 // The first call gets keys from the source stage and from a later one. The second asks about its answers.
