@@ -188,13 +188,14 @@ func TestAnotherQueryIsNotTheReturnOfARemovedView(t *testing.T) {
 			j.Start()
 			j.AwaitNext(3)
 
-			for _, other := range []string{
-				"SELECT shop AS page, count(*) AS n FROM orders GROUP BY shop;",
-				"SELECT page, count(*) AS n FROM clicks WHERE page <> 'x' GROUP BY page;",
-				"SELECT page, count(*) AS n FROM taps GROUP BY page;",
+			const replaces = "view pages loses the rows that were kept under its name"
+			for _, other := range []struct{ query, plan string }{
+				{"SELECT shop AS page, count(*) AS n FROM orders GROUP BY shop;", replaces},
+				{"SELECT page, count(*) AS n FROM clicks WHERE page <> 'x' GROUP BY page;", "nothing is lost"}, // it only hides a group
+				{"SELECT page, count(*) AS n FROM taps GROUP BY page;", replaces},
 			} {
-				j.Put("shop.sql", e2e.ShopTables+taps+"CREATE MATERIALIZED VIEW pages AS "+other)
-				j.Tells(j.ExitsWith(2, "reload"), "view pages loses the rows that were kept under its name")
+				j.Put("shop.sql", e2e.ShopTables+taps+"CREATE MATERIALIZED VIEW pages AS "+other.query)
+				j.Tells(j.ExitsWith(2, "reload"), "view pages: back again", other.plan)
 				j.Holds("pages", "x,1")
 			}
 			j.Put("shop.sql", e2e.ShopTables+e2e.PagesView)
