@@ -101,8 +101,8 @@ func indexRows(ctx context.Context, snap *pebblestate.Snapshot, index, name stri
 }
 
 // delayOf returns by how much the windows of a kept state move.
-func (e *Edits) delayOf(name string) time.Duration {
-	for _, w := range e.Rewrites {
+func (m *Edits) delayOf(name string) time.Duration {
+	for _, w := range m.Rewrites {
 		if w.Is.Rows.Name == name {
 			return w.Delay
 		}
