@@ -56,7 +56,7 @@ export function complete(text: string, caret: number, tables: Readable[]): Compl
   const starting = [...names, ...(long ? vocabulary : [])].filter((s) => key(s).startsWith(typed));
   const containing = names.filter((s) => long && key(s).indexOf(typed) > 0);
   const unique = new Map([...starting, ...containing].map((s) => [s.text, s]));
-  // After a whole word, Enter must begin a new line.
+  // A whole word needs no completion.
   const spelledOut = [...unique.values()].some((s) => nameOf(s.text) === nameOf(text.slice(from, caret)));
   return { from, suggestions: spelledOut ? [] : [...unique.values()].slice(0, MAX_SUGGESTIONS) };
 }

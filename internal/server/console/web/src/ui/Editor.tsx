@@ -30,12 +30,20 @@ export function Editor({ text, onInput, onRun, tables, mistakes, field }: Props)
   const code = useRef<HTMLPreElement>(null);
   const [completion, setCompletion] = useState<Completion>();
   const [selected, setSelected] = useState(0);
+  // Enter begins a new line unless the user has turned to the list, because a word can also be a new alias.
+  const [choosing, setChoosing] = useState(false);
   const close = () => setCompletion(undefined);
 
-  function suggest({ value, selectionStart }: HTMLTextAreaElement) {
+  function suggest({ value, selectionStart }: HTMLTextAreaElement, requested = false) {
     const found = complete(value, selectionStart, tables);
     setCompletion(found.suggestions.length > 0 ? found : undefined);
     setSelected(0);
+    setChoosing(requested);
+  }
+
+  function choose(index: number) {
+    setSelected(index);
+    setChoosing(true);
   }
 
   function accept(index: number) {
@@ -48,12 +56,12 @@ export function Editor({ text, onInput, onRun, tables, mistakes, field }: Props)
   function actionOf({ key, ctrlKey, metaKey, shiftKey, isComposing }: KeyboardEvent): (() => void) | undefined {
     if (isComposing) return undefined;
     if (key === "Enter" && (ctrlKey || metaKey)) return onRun;
-    if (key === " " && ctrlKey) return () => field.current && suggest(field.current);
+    if (key === " " && ctrlKey) return () => field.current && suggest(field.current, true);
     if (!completion || shiftKey) return undefined;
     const count = completion.suggestions.length;
-    if (key === "ArrowDown") return () => setSelected((selected + 1) % count);
-    if (key === "ArrowUp") return () => setSelected((selected + count - 1) % count);
-    if (key === "Enter" || key === "Tab") return () => accept(selected);
+    if (key === "ArrowDown") return () => choose((selected + 1) % count);
+    if (key === "ArrowUp") return () => choose((selected + count - 1) % count);
+    if (key === "Tab" || (key === "Enter" && choosing)) return () => accept(selected);
     return key === "Escape" ? close : undefined;
   }
 

@@ -87,7 +87,7 @@ function Workbench({ params, tables }: { params: URLSearchParams; tables: Readab
               Live
             </Button>
             <span class="hint wide-only">
-              <kbd>Ctrl</kbd> <kbd>Enter</kbd> runs, <kbd>Ctrl</kbd> <kbd>Space</kbd> completes
+              <kbd>Ctrl</kbd> <kbd>Enter</kbd> runs, <kbd>Ctrl</kbd> <kbd>Space</kbd> suggests, <kbd>Tab</kbd> completes
             </span>
           </footer>
         </section>
