@@ -4,5 +4,6 @@ import "./sql.test";
 import "./usage.test";
 import "./values.test";
 import "./browser.test";
+import "./browser-current.test";
 import "./browser-sql.test";
 import "./browser-waits.test";

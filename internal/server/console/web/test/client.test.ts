@@ -4,6 +4,7 @@ import { test } from "node:test";
 test("requests ask for the highest txid that was shown, until a process cannot reach it", async (t) => {
   Object.assign(globalThis, {
     sessionStorage: { getItem: () => null },
+    location: { pathname: "/" },
     document: { hidden: false, addEventListener() {} },
   });
   const { get, noteTxid } = await import("../src/api/client");

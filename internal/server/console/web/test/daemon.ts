@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { appendFile, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
 
 /** The limit of every wait. It only ends a test that would otherwise hang. */
 export const PATIENCE_MS = 90_000;
@@ -84,17 +85,29 @@ export async function eventually<T>(check: () => Promise<T>): Promise<T> {
 
 export type Daemon = Awaited<ReturnType<typeof start>>;
 
-const FLAGS = "--listen 127.0.0.1:0 --token-file operator.token --read-token-file reader.token --log-format=json";
+const FLAGS = "--token-file operator.token --read-token-file reader.token --log-format=json";
 const TOKENS = { "operator.token": OPERATOR_TOKEN, "reader.token": READER_TOKEN };
 
 export const startDaemon = () => start("run shop.yaml --on-stop hold", files());
 
+const binary = () => process.env.TRIDENTD ?? assert.fail("TRIDENTD is not set: run internal/server/console/test");
+
 /** Runs a command of the binary that TRIDENTD names on a free port, with its files in a new directory. */
 export async function start(command: string, content: Record<string, string>) {
-  assert(process.env.TRIDENTD, "TRIDENTD is not set: run internal/server/console/test");
   const dir = await mkdtemp(join(tmpdir(), "tridentd-console-"));
   for (const [name, text] of Object.entries({ ...TOKENS, ...content })) await writeFile(join(dir, name), text);
-  const child = spawn(process.env.TRIDENTD, `${command} ${FLAGS}`.split(" "), {
+  return launch(command, dir, "127.0.0.1:0");
+}
+
+/** Waits until a daemon has shut down, and runs `meanwhile`. It then starts the daemon with the same files and port. */
+export async function restart(daemon: Daemon, command: string, meanwhile?: () => Promise<unknown>): Promise<Daemon> {
+  await daemon.stop();
+  await meanwhile?.();
+  return launch(command, daemon.dir, new URL(daemon.url).host);
+}
+
+async function launch(command: string, dir: string, address: string) {
+  const child = spawn(binary(), `${command} --listen ${address} ${FLAGS}`.split(" "), {
     cwd: dir,
     env: {},
     stdio: ["ignore", "ignore", "pipe"],
@@ -114,6 +127,7 @@ export async function start(command: string, content: Record<string, string>) {
 
   return {
     url,
+    dir,
     log,
     exited,
     write: (file: string, text: string) => writeFile(join(dir, file), text),
@@ -128,6 +142,12 @@ export async function start(command: string, content: Record<string, string>) {
       const headers = { Authorization: `Bearer ${OPERATOR_TOKEN}` };
       const response = await fetch(`${url}/api/v1/${path}`, { method: "POST", headers });
       assert(response.ok, `${path}: ${await response.text()}`);
+    },
+    /** Runs another command of the binary in the daemon's directory. */
+    run: (other: string) => promisify(execFile)(binary(), other.split(" "), { cwd: dir, env: {} }),
+    async stop() {
+      child.kill("SIGTERM");
+      await exited;
     },
     async kill() {
       child.kill("SIGKILL");

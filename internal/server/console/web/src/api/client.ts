@@ -1,9 +1,7 @@
 import { type Params, queryString } from "../lib/query";
-import { Store } from "../lib/store";
 import { parseExact } from "../lib/value";
+import { credentials } from "./credentials";
 import type { Error as Failure, Position } from "./schema";
-
-const TOKEN_KEY = "tridentd.token";
 
 /** A failed request. The status is 0 if the daemon did not answer. */
 export class ApiError extends Error {
@@ -23,15 +21,6 @@ export const asApiError = (error: unknown): ApiError =>
     ? error
     : new ApiError(0, "the daemon did not answer", "check that it is running and that this browser can reach it");
 
-/** The bearer token, which is kept until the tab is closed. `refused` is set when the daemon wants another one. */
-export const credentials = new Store({ token: sessionStorage.getItem(TOKEN_KEY) ?? "", refused: false });
-
-export function setToken(token: string): void {
-  if (token) sessionStorage.setItem(TOKEN_KEY, token);
-  else sessionStorage.removeItem(TOKEN_KEY);
-  credentials.set({ token, refused: false });
-}
-
 export const apiURL = (path: string, params: Params = {}): string => `api/v1/${path}${queryString(params)}`;
 
 /** The highest txid that has been shown. Behind a load balancer, the next process to answer may not have it yet. */
@@ -42,6 +31,11 @@ export function noteTxid(txid: unknown): void {
   if (typeof txid === "number") shownTxid = Math.max(shownTxid, txid);
 }
 
+/** Lets later requests take any txid, because a restore may have undone those that were shown. */
+export function forgetTxid(): void {
+  shownTxid = 0;
+}
+
 async function request(url: string, init: RequestInit): Promise<Response> {
   const { token } = credentials.value;
   const headers = new Headers(init.headers);
@@ -50,12 +44,13 @@ async function request(url: string, init: RequestInit): Promise<Response> {
   if (atLeast > 0) headers.set("Tridentd-At-Least", String(atLeast));
   const response = await fetch(url, { ...init, headers });
   if (response.ok) return response;
-  if (response.status === 401 && token === credentials.value.token) credentials.set({ token, refused: true });
+  if (response.status === 401 && token === credentials.value.token)
+    credentials.set({ ...credentials.value, refused: true });
   const body: { error?: Failure; positions?: Position[] } = await response.json().catch(() => ({}));
   const message =
     body.error?.message.replace(/^query: /, "") ?? `the server answered with HTTP status ${response.status}`;
   if (response.status === 504 && message.includes(`has not reached txid ${atLeast}`)) {
-    shownTxid = 0; // a restore has undone it, or the process has stopped before it
+    forgetTxid(); // a restore has undone it, or the process has stopped before it
     return request(url, init);
   }
   throw new ApiError(response.status, message, body.error?.remedy, body.positions);
@@ -66,6 +61,8 @@ export interface Query<T> {
   url: string;
   /** The answer holds rows, whose numbers must not be rounded. */
   exact?: boolean;
+  /** A form is built from the answer. It stays until the next one arrives, even across a restart, and so does the input. */
+  lasting?: boolean;
   /** Never set: it only carries the type. */
   answer?: T;
 }

@@ -1,7 +1,7 @@
 import { epochSeconds } from "../lib/format";
 import { withMaster } from "../lib/health";
 import { Store, visible } from "../lib/store";
-import { type ApiError, apiURL, asApiError, get, noteTxid, readEvents } from "./client";
+import { type ApiError, apiURL, asApiError, forgetTxid, get, noteTxid, readEvents } from "./client";
 import { api } from "./routes";
 import type { Catalog, Sample, Status } from "./schema";
 
@@ -23,7 +23,23 @@ export interface Live {
   ended?: boolean;
 }
 
-export const live = new Store<Live>({ catalog: { relations: [], operators: [] }, samples: [], memoryLimit: 0 });
+const NOTHING: Live = { catalog: { relations: [], operators: [] }, samples: [], memoryLimit: 0 };
+
+export const live = new Store(NOTHING);
+
+/** Rises with each restart, restore, reload, recovery and takeover. The answers of earlier generations are out of date. */
+export const generation = new Store(0);
+
+/** Identifies the run of the pipeline that the current generation shows. */
+let shownRun: string | undefined;
+
+function noteRun({ started, epoch, role, held = false }: Status): void {
+  const run = JSON.stringify([started, epoch, role, held]);
+  // A hidden page runs no queries. It gets a new status as soon as it is shown.
+  if (run === shownRun || !visible.value) return;
+  if (shownRun !== undefined) generation.set(generation.value + 1);
+  shownRun = run;
+}
 
 const update = (change: Partial<Live>) => live.set({ ...live.value, ...change });
 
@@ -39,6 +55,7 @@ async function readStream(stopped: AbortSignal): Promise<void> {
   const silent = new AbortController();
   const signal = AbortSignal.any([stopped, silent.signal]);
   let watchdog = setTimeout(() => silent.abort(), SILENCE_MS);
+  forgetTxid(); // the stream must not wait for a txid of an earlier process
   try {
     // A pipeline that failed to start has no history, but its status says why. The stream reports any other failure.
     const history = await get(api.history(), signal).catch(() => undefined);
@@ -49,6 +66,7 @@ async function readStream(stopped: AbortSignal): Promise<void> {
       if (name === "status") {
         const status: Status = JSON.parse(data);
         noteTxid(status.committed_txid);
+        noteRun(status);
         update({ status: withMaster(status), lost: undefined, ended: false });
       }
       if (name === "catalog") update({ catalog: JSON.parse(data) });
@@ -102,5 +120,6 @@ export function followStatus(): () => void {
     unsubscribe();
     current?.abort();
     others.close();
+    live.set(NOTHING);
   };
 }

@@ -4,6 +4,8 @@ import type * as S from "./schema";
 
 const query = <T>(path: string, params?: Params): Query<T> => ({ url: apiURL(path, params) });
 
+const lasting = <T>(path: string): Query<T> => ({ url: apiURL(path), lasting: true });
+
 const stateURL = (name: string, route: string, params: Params) =>
   apiURL(`states/${encodeURIComponent(name)}/${route}`, params);
 
@@ -14,7 +16,7 @@ const stateQuery = <T>(name: string, route: string, params: Params): Query<T> =>
 
 /** Every query of the console. The parameters are described in internal/server/openapi.yaml. */
 export const api = {
-  session: () => query<S.Session>("session"),
+  session: () => lasting<S.Session>("session"),
   history: () => query<S.History>("history"),
   graph: () => query<S.Graph>("graph"),
   operators: () => query<S.OperatorStats[]>("operators"),
@@ -25,8 +27,8 @@ export const api = {
   batch: (txid: string | number) => query<S.LedgerEntry>(`batches/${encodeURIComponent(txid)}`),
   findBatch: (params: Params) => query<S.LedgerEntry>("batches/find", params),
   records: (txid: number, params: Params) => query<S.Records>(`batches/${txid}/records`, params),
-  states: () => query<S.StateSchema[]>("states"),
-  streams: () => query<S.StateSchema[]>("streams"),
+  states: () => lasting<S.StateSchema[]>("states"),
+  streams: () => lasting<S.StateSchema[]>("streams"),
   sql: (q: string, limit: number): Query<S.Result> => ({
     url: apiURL("sql/rows", { q, limit, text: true }),
     exact: true,

@@ -22,10 +22,17 @@ function decode(segment: string): string {
 
 export const route = new Store(current());
 addEventListener("hashchange", () => route.set(current()));
+// The browser reports no change for a link to the current location.
+addEventListener("click", ({ target }) => {
+  if (target instanceof Element && target.closest("a")?.href === location.href) route.set(current());
+});
 
 export const href = (path: readonly (string | number)[], params: Params = {}): string =>
   `#/${path.map(encodeURIComponent).join("/")}${queryString(params)}`;
 
+/** Goes to a location. `route` changes even if it is the current one, so that the page runs its queries again. */
 export function navigate(path: readonly (string | number)[], params: Params = {}): void {
+  const before = location.hash;
   location.hash = href(path, params);
+  if (location.hash === before) route.set(current());
 }

@@ -1,5 +1,4 @@
-import { useState } from "preact/hooks";
-import { credentials, setToken } from "../api/client";
+import { credentials, forgetTokens, setToken } from "../api/credentials";
 import { useQuery } from "../api/hooks";
 import { actions, api } from "../api/routes";
 import { SessionContext } from "../api/session";
@@ -10,22 +9,17 @@ import { Brand, Shell } from "./Shell";
 
 /** Starts from scratch whenever the user signs in or out. */
 export function App() {
-  const [attempt, setAttempt] = useState(0);
-  function signIn(token: string) {
-    setToken(token);
-    setAttempt(attempt + 1);
-  }
-  return <Gate key={attempt} signIn={signIn} />;
+  return <Gate key={useStore(credentials).serial} />;
 }
 
-function Gate({ signIn }: { signIn: (token: string) => void }) {
+function Gate() {
   const { token, refused } = useStore(credentials);
   const { data: session, error, reload } = useQuery(api.session());
   if (!session && !error) return null;
   if (session && session.role !== "none" && !refused) {
     return (
       <SessionContext.Provider value={session}>
-        <Shell signOut={() => actions.endSession().finally(() => signIn(""))} />
+        <Shell signOut={() => actions.endSession().finally(forgetTokens)} />
       </SessionContext.Provider>
     );
   }
@@ -41,7 +35,7 @@ function Gate({ signIn }: { signIn: (token: string) => void }) {
             </p>
             {token && <Notice tone="error" title="The daemon does not accept this token." />}
             {/* A header cannot hold other characters, and no token has them. */}
-            <Form onSubmit={(values) => signIn((values("token")[0] ?? "").trim().replace(/[^ -~]/g, "?"))}>
+            <Form onSubmit={(values) => setToken((values("token")[0] ?? "").trim().replace(/[^ -~]/g, "?"))}>
               <Field label="Token" name="token" secret required />
               <Button kind="primary">Sign in</Button>
             </Form>

@@ -1,4 +1,6 @@
 import type { ComponentChildren } from "preact";
+import { useLayoutEffect, useRef } from "preact/hooks";
+import { type Route, route } from "../lib/route";
 import { Icon, type IconName } from "./Icon";
 
 interface ButtonProps {
@@ -49,6 +51,7 @@ export function Form(props: { onSubmit: (values: (name: string) => string[]) => 
 interface FieldProps {
   label: string;
   name: string;
+  /** A new value replaces the text, unless the user has typed since the last navigation. */
   initial?: string;
   placeholder?: string;
   required?: boolean;
@@ -59,14 +62,18 @@ interface FieldProps {
 }
 
 export function Field({ label, name, initial, placeholder, required, whole, secret, wide }: FieldProps) {
+  const input = useRef<HTMLInputElement>(null);
+  const typedAt = useRef<Route>(null);
+  useLayoutEffect(() => {
+    if (input.current && typedAt.current !== route.value) input.current.value = initial ?? "";
+  }, [initial]);
   return (
     <label class={`field ${whole ? "narrow" : wide ? "wide" : ""}`}>
       <span>{label}</span>
       <input
-        key={initial}
+        ref={input}
         {...(secret ? { type: "password" } : { type: "text" })}
         name={name}
-        defaultValue={initial}
         placeholder={placeholder}
         required={required}
         inputMode={whole ? "numeric" : undefined}
@@ -74,6 +81,9 @@ export function Field({ label, name, initial, placeholder, required, whole, secr
         title={whole ? "A whole number" : undefined}
         autocomplete="off"
         spellcheck={false}
+        onInput={() => {
+          typedAt.current = route.value;
+        }}
       />
     </label>
   );

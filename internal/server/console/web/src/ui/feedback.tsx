@@ -87,7 +87,7 @@ export function Loading({ text }: { text?: string }) {
 
 interface LoadedProps<T> {
   from: Resource<T>;
-  /** What the daemon is doing, for a request that can take long. */
+  /** What the daemon is doing, for a request that can take long. It is also shown when the user asks again. */
   waiting?: string;
   children: (data: T) => ComponentChildren;
 }
@@ -98,6 +98,7 @@ export function Loaded<T>({ from, waiting, children }: LoadedProps<T>) {
   const { lost } = useStore(live);
   if (lost && from.error && from.data === undefined)
     return <Empty title="This will be shown when the daemon is back" />;
+  if (from.pending && waiting) return <Loading text={waiting} />;
   const stale = from.data !== undefined && (from.error?.status === 0 || lost !== undefined);
   return (
     <>

@@ -1,4 +1,4 @@
-import { useState } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 import { get } from "../api/client";
 import { useAction, useQuery } from "../api/hooks";
 import { api } from "../api/routes";
@@ -26,13 +26,19 @@ const SEARCHES = [
 
 export function Ledger(props: ViewProps) {
   const [txid] = props.route.path;
-  return txid ? <Batch {...props} txid={txid} /> : <BatchList to={props.route.params.get("to") ?? undefined} />;
+  if (txid) return <Batch {...props} txid={txid} />;
+  return <BatchList to={props.route.params.get("to") ?? undefined} committed={props.status.committed_txid} />;
 }
 
-function BatchList({ to }: { to?: string }) {
+function BatchList({ to, committed }: { to?: string; committed: number }) {
   const [following, setFollowing] = useState(false);
   const follows = following && to === undefined;
   const batches = useKept(useQuery(api.batches({ to, limit: PAGE_SIZE }), follows ? 2000 : undefined));
+  const missesFirst = batches.data?.last_txid === 0 && committed > 0;
+  // biome-ignore lint/correctness/useExhaustiveDependencies: an empty list is replaced once, after the first commit
+  useEffect(() => {
+    if (missesFirst) batches.reload();
+  }, [missesFirst]);
   function toggle() {
     setFollowing(!follows);
     navigate(["ledger"]);
@@ -48,7 +54,7 @@ function BatchList({ to }: { to?: string }) {
       }
     >
       <Find />
-      <Loaded from={batches}>{(page) => <BatchPage page={page} />}</Loaded>
+      <Loaded from={batches}>{(page) => <BatchPage page={page} committed={committed} />}</Loaded>
     </Page>
   );
 }
@@ -86,9 +92,7 @@ function Find() {
             <Field label="Offset" name="offset" whole required />
           </>
         )}
-        {by === "time" && (
-          <Field label="Last committed at (UTC)" name="time" initial={dateTime(new Date().toISOString())} required />
-        )}
+        {by === "time" && <TimeField />}
         {by === "txid" && <Field label="Txid" name="txid" whole required />}
         <Button icon="search" disabled={search.busy}>
           Find
@@ -99,7 +103,15 @@ function Find() {
   );
 }
 
-function BatchPage({ page: { batches, first_txid, last_txid } }: { page: Batches }) {
+/** It begins with the time at which it appears. */
+function TimeField() {
+  const [now] = useState(() => dateTime(new Date().toISOString()));
+  return <Field label="Last committed at (UTC)" name="time" initial={now} required />;
+}
+
+function BatchPage({ page, committed }: { page: Batches; committed: number }) {
+  const { batches, first_txid } = page;
+  const last_txid = Math.max(page.last_txid, committed);
   const [newest, oldest] = [batches[0], batches.at(-1)];
   if (!newest || !oldest) {
     return (

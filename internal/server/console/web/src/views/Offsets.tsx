@@ -17,7 +17,11 @@ const PAGE_SIZE = 25;
 
 export function Offsets() {
   const offsets = useQuery(api.offsets(), 5000);
-  const partitions = useMemo(() => offsets.data && <Partitions offsets={offsets.data} />, [offsets.data]);
+  const [filter, setFilter] = useState("");
+  const partitions = useMemo(
+    () => offsets.data && <Partitions offsets={offsets.data} filter={filter} setFilter={setFilter} />,
+    [offsets.data, filter],
+  );
   return (
     <Page
       title="Offsets"
@@ -29,11 +33,16 @@ export function Offsets() {
   );
 }
 
-function Partitions({ offsets }: { offsets: OffsetsAnswer }) {
+interface PartitionsProps {
+  offsets: OffsetsAnswer;
+  filter: string;
+  setFilter: (text: string) => void;
+}
+
+function Partitions({ offsets, filter, setFilter }: PartitionsProps) {
   const { txid, errors } = offsets;
   // The end of a partition that cannot be read is out of date, so its lag is unknown.
   const partitions = offsets.partitions.map((p) => (p.error ? { ...p, lag: -1 } : p));
-  const [filter, setFilter] = useState("");
   const known = partitions.filter((p) => p.lag >= 0);
   const worst = known.reduce<Partition | undefined>((a, b) => (a && a.lag >= b.lag ? a : b), undefined);
   const maxLag = worst?.lag ?? 0;

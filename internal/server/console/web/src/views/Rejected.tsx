@@ -12,6 +12,9 @@ import { Table } from "../ui/Table";
 import type { ViewProps } from "./props";
 
 const PAGE_SIZE = 50;
+/** The lists must keep up with the counts, which come with each status. */
+const REFRESH_MS = 1000;
+const DEAD_LETTERS_REFRESH_MS = 5000;
 const KINDS = [
   ["", "All"],
   ["bad", "Bad"],
@@ -85,7 +88,7 @@ function Causes({ causes }: { causes: NonNullable<Status["rejected"]> }) {
 
 function KeptRows({ kind }: { kind: string }) {
   const { cursor, page, pager } = useCursor();
-  const answer = useKept(useQuery(api.rejected({ kind, cursor, limit: PAGE_SIZE })));
+  const answer = useKept(useQuery(api.rejected({ kind, cursor, limit: PAGE_SIZE }), REFRESH_MS));
   return (
     <Card
       title="Rows"
@@ -115,7 +118,7 @@ function KeptRows({ kind }: { kind: string }) {
 }
 
 function DeadLetters({ kind }: { kind: string }) {
-  const answer = useQuery(api.deadLetters({ kind, limit: 4 * PAGE_SIZE }));
+  const answer = useQuery(api.deadLetters({ kind, limit: 4 * PAGE_SIZE }), DEAD_LETTERS_REFRESH_MS);
   return (
     <Card
       title="Dead letters"
