@@ -34,10 +34,10 @@ type (
 	// Methods: Err.
 	ErrorStatus = server.ErrorStatus
 	// ExplainQuery selects one row, and bounds the search for its changes.
-	// Fields: State, Keys, ID, From, Limit, Timeout, Text.
+	// Fields: State, Keys, ID, From, Before, Limit, Timeout, Text.
 	ExplainQuery = server.ExplainQuery
 	// Explanation is the history of one row.
-	// Fields: State, KeyColumns, Key, Columns, Txid, Current, Method, From, To, Total, Changes, SQLTypes.
+	// Fields: State, KeyColumns, Key, Columns, Txid, Current, Method, From, To, Total, Changes, Older, SQLTypes.
 	Explanation = server.Explanation
 	// FailedView is a view that cannot be read, because its query fails on a row.
 	// Fields: Name, Rows, Row, Cause.

@@ -337,6 +337,10 @@ paths:
         - {$ref: "#/components/parameters/name"}
         - {name: from, in: query, required: true, description: 0 is before the first batch, schema: {type: integer}}
         - {name: to, in: query, description: By default the last txid, schema: {type: integer}}
+        - name: offset
+          in: query
+          description: How many rows to skip. For the next page, add the number of rows received, and set `to` to `to_txid`.
+          schema: {type: integer, default: 0}
         - {$ref: "#/components/parameters/limit"}
         - {$ref: "#/components/parameters/text"}
       responses:
@@ -352,6 +356,10 @@ paths:
         - {$ref: "#/components/parameters/key"}
         - {name: id, in: query, description: A row's id, schema: {type: string}}
         - {name: from, in: query, description: The first txid of interest; by default 1000 before the last, schema: {type: integer}}
+        - name: before
+          in: query
+          description: Lists only earlier changes. For the next page, pass the last change's txid, and set `from` to `from_txid`.
+          schema: {type: integer}
         - {name: timeout, in: query, description: When to return what was found; at most 5m, schema: {type: string, default: 30s}}
         - {$ref: "#/components/parameters/limit"}
         - {$ref: "#/components/parameters/text"}
@@ -1471,7 +1479,7 @@ components:
         more: {type: boolean}
     Explanation:
       type: object
-      required: [state, key_columns, key, columns, txid, current, method, from_txid, to_txid, total, changes]
+      required: [state, key_columns, key, columns, txid, current, method, from_txid, to_txid, total, changes, older]
       properties:
         state: {type: string}
         key_columns: {$ref: "#/components/schemas/Columns"}
@@ -1484,6 +1492,7 @@ components:
         from_txid: {type: integer, description: The first batch examined; above to_txid if there was none}
         to_txid: {type: integer, description: The last batch examined; below txid if the timeout ended the search}
         total: {type: integer, description: How many of these batches changed the row}
+        older: {type: integer, description: How many of those changes are older than the listed ones}
         changes:
           type: array
           items:

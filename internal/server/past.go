@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -34,6 +35,7 @@ type ExplainQuery struct {
 	Keys    []string   // a value for each key column
 	ID      RowID      // instead of Keys
 	From    batch.Txid // the first txid of interest; 0 covers at least the last 1000
+	Before  batch.Txid // if positive, only changes of earlier txids are returned
 	Limit   int        // how many of the newest changes are returned
 	Timeout time.Duration
 	Text    bool // as in Selection
@@ -52,6 +54,7 @@ type Explanation struct {
 	To         batch.Txid     `json:"to_txid"`
 	Total      int            `json:"total"`
 	Changes    []RowChange    `json:"changes"` // newest first
+	Older      int            `json:"older"`   // how many of Total are older than Changes
 	// SQLTypes has the types of KeyColumns and then of Columns, if ExplainQuery.Text has applied.
 	SQLTypes []string `json:"sql_types,omitempty"`
 }
@@ -68,8 +71,8 @@ type RowChange struct {
 
 func explain(ctx context.Context, h Historian, p *params) (any, error) {
 	q := ExplainQuery{
-		State: p.text("name"), Keys: p.Values["key"], ID: p.id("id"), From: p.txid("from"), Limit: p.limit(),
-		Timeout: DefaultExplainTimeout, Text: p.wantsText(),
+		State: p.text("name"), Keys: p.Values["key"], ID: p.id("id"), From: p.txid("from"), Before: p.txid("before"),
+		Limit: p.limit(), Timeout: DefaultExplainTimeout, Text: p.wantsText(),
 	}
 	if text := p.Get("timeout"); text != "" {
 		q.Timeout, _ = time.ParseDuration(text)
@@ -83,7 +86,7 @@ func explain(ctx context.Context, h Historian, p *params) (any, error) {
 	return h.Explain(ctx, q)
 }
 
-// diffTable collects the first rows of a diff.
+// diffTable collects one page of a diff.
 type diffTable struct {
 	From    batch.Txid     `json:"from_txid"`
 	To      batch.Txid     `json:"to_txid"`
@@ -92,6 +95,7 @@ type diffTable struct {
 	More    bool           `json:"more"`
 	textRequest
 
+	skip         int64 // how many rows before the page are still to come
 	limit, bytes int
 }
 
@@ -105,6 +109,10 @@ func (t *diffTable) Begin(txid batch.Txid, columns []state.Column) error {
 }
 
 func (t *diffTable) Row(values []value.Value) error {
+	if t.skip > 0 {
+		t.skip--
+		return nil
+	}
 	t.More = len(t.Rows) == t.limit || t.bytes > MaxResultBytes
 	if t.More {
 		return errTableFull
@@ -115,10 +123,11 @@ func (t *diffTable) Row(values []value.Value) error {
 	return nil
 }
 
-// diff sends the first rows of a diff as JSON. If the request accepts rowsType, as Client's does, it streams all rows.
+// diff sends one page of a diff as JSON. If the request accepts rowsType, as Client's does, it streams all rows.
 func (s *Server) diff(h Historian, w http.ResponseWriter, r *http.Request) {
 	p := paramsOf(r)
 	table := &diffTable{From: p.txid("from"), limit: p.limit(), textRequest: textRequest{wanted: p.wantsText()}}
+	table.skip = p.number("offset", 0, 0, math.MaxInt64)
 	var to *batch.Txid
 	if p.Get("to") != "" {
 		to = new(p.txid("to"))
@@ -161,7 +170,7 @@ func (c *Client) Diff(ctx context.Context, name string, from batch.Txid, to *bat
 // Explain returns the history of one row.
 func (c *Client) Explain(ctx context.Context, q ExplainQuery) (x Explanation, err error) {
 	err = c.withoutTimeout().getJSON(ctx, statePath(q.State, "explain", url.Values{
-		"key": q.Keys, "id": {fmt.Sprintf("%x", []byte(q.ID))}, "from": {q.From.String()},
+		"key": q.Keys, "id": {fmt.Sprintf("%x", []byte(q.ID))}, "from": {q.From.String()}, "before": {q.Before.String()},
 		"limit": {strconv.Itoa(q.Limit)}, "timeout": {q.Timeout.String()}, "text": {strconv.FormatBool(q.Text)},
 	}), &x)
 	return x, err

@@ -20,7 +20,7 @@ import (
 
 func explainCommand(a *app) *cobra.Command {
 	var data, format string
-	var from uint64
+	var from, before uint64
 	var q server.ExplainQuery
 	cmd := &cobra.Command{
 		Use:   a.help.usage("explain", "NAME KEY..."),
@@ -41,7 +41,9 @@ func explainCommand(a *app) *cobra.Command {
 			case q.Timeout <= 0:
 				return cmdline.UsageErrorf("--timeout %s: it must be positive", q.Timeout)
 			}
-			q.From, q.Text = batch.Txid(from), format == FormatTable
+			q.From = batch.Txid(from)
+			q.Before = batch.Txid(before)
+			q.Text = format == FormatTable
 			x, err := a.explain(cmd.Context(), args, data, q)
 			if err != nil {
 				return err
@@ -52,6 +54,7 @@ func explainCommand(a *app) *cobra.Command {
 	a.dataFlag(cmd, &data)
 	FormatFlag(cmd, &format)
 	cmd.Flags().Uint64Var(&from, "from", 0, "first txid to examine (default: at least the last 1,000 batches)")
+	cmd.Flags().Uint64Var(&before, "before", 0, "show only the changes of earlier txids than this one")
 	cmd.Flags().IntVar(&q.Limit, "limit", 20, "how many of the newest changes to show")
 	cmd.Flags().DurationVar(&q.Timeout, "timeout", server.DefaultExplainTimeout,
 		"stop the search after this time, and show what it found")
@@ -134,8 +137,9 @@ func (c console) printExplanation(x *server.Explanation, format string) error {
 	}
 	fmt.Fprintf(c.err, "%s in txids %d to %d (%s); at txid %d: %s\n",
 		phrase.Count(int64(x.Total), "change", "changes"), x.From, x.To, how, x.Txid, now)
-	if len(x.Changes) < x.Total {
-		fmt.Fprintf(c.err, "only the newest %d are shown; raise --limit for more\n", len(x.Changes))
+	if x.Older > 0 && len(x.Changes) > 0 {
+		fmt.Fprintf(c.err, "to see %s, pass --from %d --before %d, or raise --limit\n",
+			phrase.Count(int64(x.Older), "older change", "older changes"), x.From, x.Changes[len(x.Changes)-1].Txid)
 	}
 	if x.To < x.Txid {
 		fmt.Fprintf(c.err, "txids after %d were not examined: --timeout ended the search, or the pipeline changed\n", x.To)

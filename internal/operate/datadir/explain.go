@@ -88,6 +88,9 @@ func (h *history) explain(
 	traced, err := replay.Trace(limited, h.Plan, o, schema.Name, key, func(s replay.RowStep) {
 		if s.Txid >= q.From {
 			x.Total++
+		}
+		if s.Txid >= q.From && (q.Before == 0 || s.Txid < q.Before) {
+			x.Older++
 			steps = append(steps[max(0, len(steps)+1-q.Limit):], s)
 		}
 	})
@@ -120,6 +123,7 @@ func (h *history) explain(
 		}
 		const perRange = 200
 		x.Changes = append(x.Changes, c)
+		x.Older--
 		size = size + c.Before.Size() + c.After.Size() + perRange*len(c.Ranges)
 		if size > server.MaxResultBytes {
 			break

@@ -7,7 +7,7 @@ import { href, navigate } from "../lib/route";
 import { keyText } from "../lib/selection";
 import { isNumeric, valueNumber, valueText } from "../lib/value";
 import { Chart } from "../ui/Chart";
-import { Button, Field, Form, Select } from "../ui/controls";
+import { Button, Field, Form, Pager, Select } from "../ui/controls";
 import { Cell, Change, heading, Ranges, TxidLink } from "../ui/data";
 import { Badge, Empty, Loaded, Notice } from "../ui/feedback";
 import { Card, Page, Stat, Stats } from "../ui/layout";
@@ -97,10 +97,10 @@ function Answer(props: Props) {
   const texts = params.getAll("key");
   const id = params.get("id") ?? undefined;
   const key = id ? [] : (state.key ?? []).map((column, i) => keyText(column, texts[i] ?? ""));
-  const answer = useQuery(
-    api.explain(state.name, { id, key, from: params.get("from") ?? undefined, limit: MAX_CHANGES }),
-  );
-  const history = useMemo(() => answer.data && <History row={answer.data} />, [answer.data]);
+  const from = params.get("from") ?? undefined;
+  const before = params.get("before") ?? undefined;
+  const answer = useQuery(api.explain(state.name, { id, key, from, before, limit: MAX_CHANGES }));
+  const history = useMemo(() => answer.data && <History row={answer.data} params={params} />, [answer.data, params]);
   return (
     <>
       <Card>
@@ -113,11 +113,10 @@ function Answer(props: Props) {
   );
 }
 
-function History({ row }: { row: Explanation }) {
+function History({ row, params }: { row: Explanation; params: URLSearchParams }) {
   const { current, changes } = row;
   const columns = row.columns ?? [];
   const method = row.method === "changes" ? "from the kept changes" : "recomputed by a replay";
-  const shown = changes.length < row.total ? ` The newest ${integer(changes.length)} are shown.` : "";
   return (
     <>
       {row.to_txid < row.txid && (
@@ -144,10 +143,7 @@ function History({ row }: { row: Explanation }) {
         <Notice tone="info" title={`There is no row with this key at txid ${row.txid}`} />
       )}
       <Trends row={row} />
-      <Card
-        title={plural(row.total, "change")}
-        note={`In txids ${row.from_txid} to ${row.to_txid}, ${method}.${shown}`}
-      >
+      <Card title={plural(row.total, "change")} note={`In txids ${row.from_txid} to ${row.to_txid}, ${method}.`}>
         {changes.length === 0 ? (
           <Empty icon="explain" title="None of these batches changed the row">
             {row.from_txid > 1 && "Enter an earlier txid to look further back."}
@@ -156,7 +152,7 @@ function History({ row }: { row: Explanation }) {
           <Table
             label="Changes"
             rows={changes}
-            pageSize={25}
+            pageSize={MAX_CHANGES}
             columns={[
               { name: "Txid", kind: "key", cell: (c) => <TxidLink txid={c.txid} /> },
               { name: "Committed", cell: (c) => preciseTime(c.committed) },
@@ -169,8 +165,26 @@ function History({ row }: { row: Explanation }) {
             ]}
           />
         )}
+        {changes.length < row.total && <ChangesPager row={row} params={params} />}
       </Card>
     </>
+  );
+}
+
+function ChangesPager({ row, params }: { row: Explanation; params: URLSearchParams }) {
+  const { total, older, changes } = row;
+  const newer = total - older - changes.length;
+  const question = Object.fromEntries([...params.keys()].map((name) => [name, params.getAll(name)]));
+  // The default for the first txid moves with each commit, so it is fixed for the other pages.
+  const goTo = (before?: number) => () => navigate(["explain"], { ...question, from: row.from_txid, before });
+  return (
+    <Pager
+      names={["Newest", "Older"]}
+      previous={newer > 0 ? goTo() : undefined}
+      next={older > 0 ? goTo(changes.at(-1)?.txid) : undefined}
+    >
+      {changes.length > 0 && `${integer(newer + 1)}–${integer(total - older)} of ${integer(total)}`}
+    </Pager>
   );
 }
 

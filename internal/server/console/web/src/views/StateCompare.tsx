@@ -2,7 +2,7 @@ import { useMemo, useState } from "preact/hooks";
 import { useQuery } from "../api/hooks";
 import { api } from "../api/routes";
 import type { Diff } from "../api/schema";
-import { plural } from "../lib/format";
+import { integer, plural } from "../lib/format";
 import { navigate } from "../lib/route";
 import type { Value } from "../lib/value";
 import { Button, Field, Form, Pager } from "../ui/controls";
@@ -19,6 +19,7 @@ export function StateCompare({ state, params, txid }: StateProps) {
   const [opened] = useState(txid);
   const from = params.get("from");
   const to = params.get("to") ?? "";
+  const offset = Number(params.get("offset")) || 0;
   return (
     <Card>
       <Form
@@ -33,17 +34,24 @@ export function StateCompare({ state, params, txid }: StateProps) {
           Earlier rows are rebuilt from the ledger, which can take minutes in a large pipeline.
         </Empty>
       ) : (
-        <Comparison state={state.name} keyColumns={state.key?.length ?? 0} from={from} to={to} />
+        <Comparison state={state.name} keyColumns={state.key?.length ?? 0} {...{ from, to, offset }} />
       )}
     </Card>
   );
 }
 
-function Comparison({ state, keyColumns, from, to }: { state: string; keyColumns: number; from: string; to: string }) {
-  const diff = useQuery(api.diff(state, { from, to, limit: MAX_ROWS }));
+interface Place {
+  state: string;
+  keyColumns: number;
+  /** The number of differences before this page. */
+  offset: number;
+}
+
+function Comparison({ state, keyColumns, offset, from, to }: Place & { from: string; to: string }) {
+  const diff = useQuery(api.diff(state, { from, to, offset, limit: MAX_ROWS }));
   const rows = useMemo(
-    () => diff.data && <Differences diff={diff.data} keyColumns={keyColumns} />,
-    [diff.data, keyColumns],
+    () => diff.data && <Differences diff={diff.data} {...{ state, keyColumns, offset }} />,
+    [diff.data, state, keyColumns, offset],
   );
   return (
     <Loaded from={diff} waiting="Rebuilding the state from the ledger">
@@ -53,8 +61,13 @@ function Comparison({ state, keyColumns, from, to }: { state: string; keyColumns
 }
 
 /** A row of a diff has the kind of change, the key, the old values and the new values. */
-function Differences({ diff, keyColumns }: { diff: Diff; keyColumns: number }) {
-  if (diff.rows.length === 0) return <Empty icon="ok" title="The rows are the same at both txids" />;
+function Differences({ diff, state, keyColumns, offset }: Place & { diff: Diff }) {
+  const paged = offset > 0 || diff.more;
+  if (diff.rows.length === 0) {
+    return <Empty icon="ok" title={paged ? "There are no more differences" : "The rows are the same at both txids"} />;
+  }
+  const goTo = (offset: number) => () =>
+    navigate(["states", state, "compare"], { from: diff.from_txid, to: diff.to_txid, offset });
   const all = diff.columns ?? [];
   const valueColumns = (all.length - 1 - keyColumns) / 2;
   const columns = all.slice(0, all.length - valueColumns).map((column, i): Column<Value[]> => {
@@ -76,13 +89,21 @@ function Differences({ diff, keyColumns }: { diff: Diff; keyColumns: number }) {
       ),
     };
   });
+  const end = offset + diff.rows.length;
+  const count = paged ? `Differences ${integer(offset + 1)}–${integer(end)}` : plural(end, "difference");
+  const pager = (
+    <Pager
+      previous={offset > 0 ? goTo(Math.max(0, offset - MAX_ROWS)) : undefined}
+      next={diff.more ? goTo(end) : undefined}
+    >
+      {count} from txid {diff.from_txid} to <TxidLink txid={diff.to_txid} />
+    </Pager>
+  );
   return (
     <>
-      <Pager>
-        {diff.more && "The first "}
-        {plural(diff.rows.length, "difference")} from txid {diff.from_txid} to <TxidLink txid={diff.to_txid} />
-      </Pager>
-      <Table label="Differences" rows={diff.rows} columns={columns} pageSize={50} />
+      {pager}
+      <Table label="Differences" rows={diff.rows} columns={columns} pageSize={MAX_ROWS} />
+      {paged && pager}
     </>
   );
 }
