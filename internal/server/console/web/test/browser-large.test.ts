@@ -18,6 +18,23 @@ CREATE MATERIALIZED VIEW total AS SELECT count(*) AS n FROM orders;
 
 const range = (from: number, to: number) => Array.from({ length: to - from + 1 }, (_, i) => from + i);
 
+/** The place of each name in the graph, and the size of its letters on the screen. */
+const names = () =>
+  page.locator(".node strong").evaluateAll((all: HTMLElement[]) =>
+    all.map((name) => {
+      const { left, right, top, width } = name.getBoundingClientRect();
+      const pixels = (Number.parseFloat(getComputedStyle(name).fontSize) * width) / name.offsetWidth;
+      return {
+        text: name.textContent,
+        left,
+        right,
+        top: top + scrollY,
+        pixels,
+        cut: name.scrollWidth > name.clientWidth,
+      };
+    }),
+  );
+
 let daemon: Daemon;
 
 // The tests share one daemon and one page, and run in this order.
@@ -76,4 +93,24 @@ describe("long lists and large graphs, in Chromium", () => {
     await click("button", "Previous");
     await shows("Differences 1–1,000");
   });
+
+  for (const count of [17, 100]) {
+    test(`a graph of ${count} nodes is readable`, async () => {
+      // The source, the table and the two materialized views are nodes too.
+      const views = range(5, count).map((i) => `CREATE VIEW orders_${i} AS SELECT id + ${i} AS n FROM orders;`);
+      await daemon.write("shop.sql", pipeline + views.join("\n"));
+      await daemon.post("reload");
+      await open("pipeline");
+      await same(
+        async () => (await names()).length,
+        () => count,
+      );
+      const all = await names();
+      const tiny = all.filter((name) => name.pixels < 10 || name.cut);
+      assert.deepEqual(tiny, []);
+      assert.equal(new Set(all.map(({ left, top }) => `${left} ${top}`)).size, count);
+      assert(Math.max(...all.map((name) => name.right)) <= 1200, "it is wider than the window");
+      assert(Math.max(...all.map((name) => name.top)) <= (count === 17 ? 700 : 1400), "it is one long column");
+    });
+  }
 });

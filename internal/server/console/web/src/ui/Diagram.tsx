@@ -44,14 +44,18 @@ interface Props {
 
 const [NODE_HEIGHT, COMPACT_HEIGHT] = [92, 28];
 /** A diagram with more nodes than this begins compact if it would not fit the window otherwise. */
-const MANY_NODES = 20;
+const MANY_NODES = 8;
 /** The distance between two ranks. */
 const [MIN_GAP, MAX_GAP] = [44, 190];
+const VERTICAL_GAP = 24;
+const MAX_COLUMNS = 6;
 const LETTER_WIDTH = 8.4;
 /** Below this scale the text is too small, so the diagram scrolls instead. */
-const MIN_FIT = 0.62;
+const MIN_FIT = 0.8;
 /** The height of what a page shows above and around the diagram. */
 const SURROUNDINGS = 290;
+/** Whole steps keep a window that is being resized from laying the graph out for each pixel. */
+const WIDTH_STEP = 16;
 const ZOOM_STEP = 1.25;
 
 /** Nodes of one look have the same width, which fits the longest name within limits. */
@@ -68,17 +72,37 @@ function boxesOf(nodes: DiagramNode[]) {
   );
 }
 
-const compacted = (box: Box): Box => ({ ...box, width: box.width + 40, height: COMPACT_HEIGHT });
+/** A compact node has one line, with an icon, a name and a share. */
+function compactBoxesOf(nodes: DiagramNode[]): Box[] {
+  const widthOf = (light: boolean) => {
+    const names = nodes.filter((n) => (n.look === "light") === light).map((n) => (n.brief ?? n.name).length);
+    return Math.min(280, (light ? 52 : 92) + LETTER_WIDTH * Math.max(...names));
+  };
+  const [narrow, wide] = [widthOf(true), widthOf(false)];
+  return nodes.map(({ id, look }) => ({ id, width: look === "light" ? narrow : wide, height: COMPACT_HEIGHT }));
+}
 
-/** Runs from left to right, and spreads out if there is room. In a narrow window it may run downwards instead. */
-function layoutFor(boxes: Box[], links: Link[], available: number) {
-  const wide = arrange(boxes, links, false, MIN_GAP);
+/**
+ * Runs from left to right, and spreads out if there is room. In a narrow window it may run downwards instead. Grids get
+ * more columns until the diagram is low enough, or would become too wide.
+ */
+function layoutFor(boxes: Box[], links: Link[], available: number, room: number) {
+  const fits = ({ width }: { width: number }) => width * MIN_FIT <= available;
+  let options = { vertical: false, gap: MIN_GAP, columns: 1 };
+  let wide = arrange(boxes, links, options);
+  for (let columns = 2; columns <= MAX_COLUMNS && wide.height > room; columns++) {
+    const wider = arrange(boxes, links, { ...options, columns });
+    if (!fits(wider) || wider.height >= wide.height) break;
+    wide = wider;
+    options = { ...options, columns };
+  }
   if (wide.width < available) {
     const spare = (available - wide.width) / wide.ranks;
-    return arrange(boxes, links, false, Math.min(MAX_GAP, MIN_GAP + spare));
+    return arrange(boxes, links, { ...options, gap: Math.min(MAX_GAP, MIN_GAP + spare) });
   }
-  if (wide.width * MIN_FIT <= available) return wide;
-  const tall = arrange(boxes, links, true, MIN_GAP);
+  if (fits(wide)) return wide;
+  const columns = Math.max(2, Math.floor(available / Math.max(...boxes.map((box) => box.width))));
+  const tall = arrange(boxes, links, { vertical: true, gap: VERTICAL_GAP, columns });
   return tall.width < wide.width ? tall : wide;
 }
 
@@ -86,8 +110,9 @@ function useWidth() {
   const element = useRef<HTMLDivElement>(null);
   const [width, setWidth] = useState(0);
   useLayoutEffect(() => {
-    // Whole steps keep a window that is being resized from laying the graph out for each pixel.
-    const observer = new ResizeObserver(([entry]) => setWidth(16 * Math.floor((entry?.contentRect.width ?? 0) / 16)));
+    const observer = new ResizeObserver(([entry]) =>
+      setWidth(WIDTH_STEP * Math.floor((entry?.contentRect.width ?? 0) / WIDTH_STEP)),
+    );
     if (element.current) observer.observe(element.current);
     return () => observer.disconnect();
   }, []);
@@ -108,17 +133,20 @@ export function Diagram({ note, nodes, edges, selected, onSelect, children }: Pr
   const [pointed, setPointed] = useState<string>();
   const [detailed, setDetailed] = useState(false);
   const boxes = boxesOf(nodes);
-  const topology = JSON.stringify([boxes, edges.map((e) => [e.from, e.to])]);
+  const compactBoxes = compactBoxesOf(nodes);
+  const topology = JSON.stringify([boxes, compactBoxes, edges.map((e) => [e.from, e.to])]);
   const room = innerHeight - SURROUNDINGS;
   // biome-ignore lint/correctness/useExhaustiveDependencies: new figures do not move the nodes
   const { placed, crowded, compact } = useMemo(() => {
-    const full = layoutFor(boxes, edges, available);
-    const crowded = boxes.length > MANY_NODES && full.height * MIN_FIT > room;
+    const full = layoutFor(boxes, edges, available, room);
+    const overflows = full.height * MIN_FIT > room || full.width * MIN_FIT > available;
+    const crowded = boxes.length > MANY_NODES && overflows;
     const compact = crowded && !detailed;
-    return { placed: compact ? layoutFor(boxes.map(compacted), edges, available) : full, crowded, compact };
+    return { placed: compact ? layoutFor(compactBoxes, edges, available, room) : full, crowded, compact };
   }, [topology, available, detailed]);
-  const fit = Math.min(1, available / placed.width, room / placed.height);
-  const scale = zoom * Math.max(MIN_FIT, fit);
+  // A diagram that is too high at any readable scale gains nothing from a smaller one.
+  const fitOfHeight = placed.height * MIN_FIT <= room ? room / placed.height : 1;
+  const scale = zoom * Math.max(MIN_FIT, Math.min(1, available / placed.width, fitOfHeight));
 
   const focus = nodes.find((node) => node.id === (pointed ?? selected));
   const lineage = focus && lineageOf(focus.id, edges);
@@ -169,9 +197,12 @@ export function Diagram({ note, nodes, edges, selected, onSelect, children }: Pr
         </>
       }
     >
-      <div class="graph" ref={viewport}>
+      <div class={`graph ${placed.width * scale > available + WIDTH_STEP ? "wide" : ""}`} ref={viewport}>
         <div class="graph-frame" style={{ width: `${placed.width * scale}px`, height: `${placed.height * scale}px` }}>
           <div class="graph-canvas" style={{ transform: `scale(${scale})` }}>
+            {placed.frames.map((style, i) => (
+              <div key={i} class="graph-grid" style={style} />
+            ))}
             <svg width={placed.width} height={placed.height} aria-hidden="true">
               <Arrow id="idle" />
               <Arrow id="active" />
