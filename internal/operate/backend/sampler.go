@@ -49,7 +49,7 @@ func (s *sampler) read(h *engine.Handle) reading {
 
 // baseline returns the totals to subtract from those of a later reading. They are zero if a new term has begun since.
 func (r reading) baseline(later reading) exec.Profile {
-	if r.Plan != later.Plan || r.Batches > later.Batches {
+	if r.Plan != later.Plan || r.followed != later.followed || r.Batches > later.Batches {
 		return exec.NewProfile(later.Plan)
 	}
 	return r.Profile

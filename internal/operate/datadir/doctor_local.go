@@ -143,7 +143,10 @@ func chainAt(ctx context.Context, dir string, txid batch.Txid) (chain uint64, ok
 func runningStore(subject string, st *server.Status) store {
 	s := store{running: true, ready: st.Ready, positions: []batch.Position{}, databases: st.Databases}
 	f := doctor.Finding{Subject: subject, Text: fmt.Sprintf("process %d is using it, committed txid %d", st.PID, st.Committed)}
-	if !st.Ready {
+	standsBy := st.Role == "standby" && st.Cluster == nil && !st.Failing && !st.Stopping
+	if standsBy {
+		f.Text += "; " + strings.Join(st.Reasons, "; ")
+	} else if !st.Ready {
 		f.Level, f.Code = doctor.Warn, batch.CodeUnavailable
 		f.Text += "; not ready: " + strings.Join(st.Reasons, "; ")
 		f.Remedy = "see the status command, and the findings below"
@@ -151,7 +154,7 @@ func runningStore(subject string, st *server.Status) store {
 			f.Level = doctor.Error
 		}
 	}
-	if e := st.LastError; e != nil && !st.Ready {
+	if e := st.LastError; e != nil && !st.Ready && !standsBy {
 		f.Code = batch.Code(e.Code)
 	}
 	s.findings = append(s.findings, f)

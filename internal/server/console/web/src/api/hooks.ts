@@ -1,5 +1,5 @@
 import { useEffect, useMemo, useState } from "preact/hooks";
-import { route } from "../lib/route";
+import { type Route, route } from "../lib/route";
 import { useStore, visible } from "../lib/store";
 import { type ApiError, asApiError, get, type Query } from "./client";
 import { generation } from "./live";
@@ -85,17 +85,21 @@ export interface Action {
   run: (work: () => Promise<unknown>) => void;
 }
 
-/** Tracks an operation that the user starts. */
+/** Tracks an operation that the user starts. Its error lasts until the next navigation or generation. */
 export function useAction(): Action {
-  const [state, setState] = useState<{ busy: boolean; error?: ApiError }>({ busy: false });
+  const [busy, setBusy] = useState(false);
+  const [failure, setFailure] = useState<{ error: ApiError; visit: Route; run: number }>();
+  const visit = useStore(route);
+  const run = useStore(generation);
   return {
-    ...state,
+    busy,
+    error: failure?.visit === visit && failure.run === run ? failure.error : undefined,
     run(work) {
-      setState({ busy: true });
-      work().then(
-        () => setState({ busy: false }),
-        (cause) => setState({ busy: false, error: asApiError(cause) }),
-      );
+      setBusy(true);
+      setFailure(undefined);
+      work()
+        .catch((cause) => setFailure({ error: asApiError(cause), visit: route.value, run: generation.value }))
+        .finally(() => setBusy(false));
     },
   };
 }

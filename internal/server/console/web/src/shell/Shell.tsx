@@ -34,6 +34,8 @@ export function Shell({ signOut }: { signOut: () => void }) {
   } = useStore(route);
   const session = useContext(SessionContext);
   const readOnly = useReadOnlyReason();
+  const standsBy = status?.role === "standby" && !status.cluster;
+  const cannotPause = standsBy ? "This process is a standby. Pause the leader." : readOnly;
   const pausing = useAction();
   const main = useRef<HTMLElement>(null);
 
@@ -68,8 +70,8 @@ export function Shell({ signOut }: { signOut: () => void }) {
           {status && (
             <Button
               icon={status.paused ? "play" : "pause"}
-              title={readOnly}
-              disabled={readOnly !== undefined || pausing.busy || lost !== undefined}
+              title={cannotPause}
+              disabled={cannotPause !== undefined || pausing.busy || lost !== undefined}
               onClick={() => pausing.run(status.paused ? actions.resume : actions.pause)}
             >
               {status.paused ? "Resume" : "Pause"}

@@ -23,7 +23,9 @@ export function Operators({ graph, catalog }: { graph: Graph; catalog: Catalog }
   const chosen = graph.nodes.find((n) => n.id === selected);
   const note = busiest
     ? `Busiest: ${titleOf(busiest)}, with ${percent(busiest.share)} of the time.`
-    : "No records in the last 10 seconds.";
+    : stages.some((s) => s.node.stats)
+      ? "No records in the last 10 seconds."
+      : "This process runs no batches, so it knows only the rates of the sources and the sinks.";
 
   return (
     <>
@@ -126,6 +128,12 @@ export function StageTable({ stages, busiest, selected, owner }: StageTableProps
 /** What a node of each kind takes in. An operator's rows are combined by key before they travel. */
 const units = { source: "records", operator: "changes", state: "writes", table: "rows", sink: "records" };
 
+/** A standby does not know the rate of an operator. */
+function rateOf({ kind, rows_per_second, rows_in_per_second }: GraphNode): string | undefined {
+  if (kind === "source") return perSecond(rows_per_second, units.source);
+  return rows_in_per_second === undefined ? undefined : perSecond(rows_in_per_second, "rows");
+}
+
 function stageNode(stage: Stage, busiest: boolean): DiagramNode {
   const { node, states } = stage;
   const isSource = node.kind === "source";
@@ -137,10 +145,7 @@ function stageNode(stage: Stage, busiest: boolean): DiagramNode {
     kind: roleOf(stage),
     icon: isSource ? "source" : "pipeline",
     color: isSource ? 6 : 2,
-    rate:
-      !isSource && node.rows_in_per_second !== undefined
-        ? perSecond(node.rows_in_per_second, "rows")
-        : perSecond(node.rows_per_second, units[node.kind]),
+    rate: rateOf(node),
     size: states.length > 0 ? `${rows === undefined ? "" : `${rowsText(rows)} · `}${bytes(stage.bytes)}` : undefined,
     share: node.stats && stage.share,
     look: busiest ? "busiest" : undefined,

@@ -138,8 +138,8 @@ function DeadLetters({ kind }: { kind: string }) {
             </>
           ) : (
             <Empty title="This pipeline has no dead-letter queue">
-              Set <code>dead_letters</code> and <code>on_bad_record: dead_letter</code> to send rejected records to a
-              topic, a directory or a table.
+              Set <code>dead_letters</code>, and set <code>on_bad_record</code> to <code>dead_letter</code>, to send
+              rejected records to a topic, a directory or a table.
             </Empty>
           )
         }
