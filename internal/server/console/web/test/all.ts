@@ -5,6 +5,7 @@ import "./usage.test";
 import "./values.test";
 import "./browser.test";
 import "./browser-current.test";
+import "./browser-kafka.test";
 import "./browser-large.test";
 import "./browser-sql.test";
 import "./browser-waits.test";
