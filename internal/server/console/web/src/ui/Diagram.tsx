@@ -44,7 +44,7 @@ interface Props {
 
 const [NODE_HEIGHT, COMPACT_HEIGHT] = [92, 28];
 /** A diagram with more nodes than this begins compact if it would not fit the window otherwise. */
-const MANY_NODES = 8;
+const MANY_NODES = 12;
 /** The distance between two ranks. */
 const [MIN_GAP, MAX_GAP] = [44, 190];
 const VERTICAL_GAP = 24;
