@@ -192,9 +192,15 @@ describe("pages stay current and keep their input, in Chromium", () => {
     await away.getByText("Healthy").first().waitFor();
     await away.goto(`${daemon.url}/healthz`);
 
+    // A fourth tab has no token, but the cookie of a download.
+    await page.request.post(`${daemon.url}/api/v1/session`, { headers: { Authorization: `Bearer ${OPERATOR_TOKEN}` } });
+    const guest = await page.context().newPage();
+    await guest.goto(daemon.url);
+    await guest.getByText("Healthy").first().waitFor();
+
     const closed = tab.waitForEvent("requestfailed", (request) => request === stream);
     await Promise.all([closed, click("button", "Sign out")]);
     await away.goto(daemon.url);
-    for (const each of [page, tab, away]) await each.getByLabel("Token").waitFor();
+    for (const each of [page, tab, away, guest]) await each.getByLabel("Token").waitFor();
   });
 });

@@ -3,7 +3,21 @@ import { after, afterEach, before, describe, test } from "node:test";
 import type * as S from "../src/api/schema";
 import { type Daemon, OPERATOR_TOKEN, start } from "./daemon";
 import { createTopic, type Topic } from "./kafka";
-import { cells, click, closeBrowser, fill, open, openBrowser, page, problems, same, shows, signIn } from "./page";
+import {
+  cells,
+  click,
+  closeBrowser,
+  fill,
+  open,
+  openBrowser,
+  page,
+  problems,
+  same,
+  shows,
+  signIn,
+  stat,
+  textOf,
+} from "./page";
 
 const pipeline = ({ name, brokers }: Topic) => `
 SET pipeline = '${name}';
@@ -117,6 +131,22 @@ describe("the console with Kafka, in Chromium", () => {
     assert.doesNotMatch((await page.locator(".node", { hasText: "GROUP BY" }).textContent()) ?? "", /\/s/);
     await open("offsets");
     assert.equal(await page.locator(".findings li", { hasText: "is using it" }).getAttribute("class"), "ok");
+  });
+
+  test("a standby without a store shows no txid and no rates", async () => {
+    // This is the status of a standby under a ZooKeeper lock.
+    const status = { ...(await standby.get<S.Status>("status")), epoch: 0, committed_txid: 0 };
+    await page.route("**/events?*", (route) =>
+      route.fulfill({ body: `event: status\ndata: ${JSON.stringify(status)}\n\n` }),
+    );
+    await open("overview");
+    await page.reload();
+    await same(textOf(stat("Committed txid")), () => "–");
+    assert.equal(await page.locator(".topbar .txid").count(), 0);
+    await open("pipeline");
+    await shows("This standby has no data open");
+    await page.unrouteAll();
+    await page.reload();
   });
 
   test("an open page follows a takeover", async () => {

@@ -113,7 +113,9 @@ async function launch(command: string, dir: string, address: string) {
     stdio: ["ignore", "ignore", "pipe"],
   });
   const exited = once(child, "close");
-  process.on("exit", () => child.kill("SIGKILL"));
+  const killChild = () => child.kill("SIGKILL");
+  process.on("exit", killChild);
+  child.on("close", () => process.off("exit", killChild));
 
   const log: string[] = [];
   const url = await new Promise<string>((resolve, reject) => {

@@ -8,6 +8,7 @@ import { SessionContext, useReadOnlyReason } from "../api/session";
 import { compact, sentence, sum } from "../lib/format";
 import { healthAfter, healthOf } from "../lib/health";
 import { href, route } from "../lib/route";
+import { hasNoData, standsBy } from "../lib/standby";
 import { useStore } from "../lib/store";
 import { toggleTheme } from "../lib/theme";
 import { Button } from "../ui/controls";
@@ -34,8 +35,7 @@ export function Shell({ signOut }: { signOut: () => void }) {
   } = useStore(route);
   const session = useContext(SessionContext);
   const readOnly = useReadOnlyReason();
-  const standsBy = status?.role === "standby" && !status.cluster;
-  const cannotPause = standsBy ? "This process is a standby. Pause the leader." : readOnly;
+  const cannotPause = status && standsBy(status) ? "This process is a standby. Pause the leader." : readOnly;
   const pausing = useAction();
   const main = useRef<HTMLElement>(null);
 
@@ -65,7 +65,7 @@ export function Shell({ signOut }: { signOut: () => void }) {
       <header class="topbar">
         <strong>{status?.pipeline}</strong>
         <span role="status">{health && <Badge tone={health.tone}>{health.label}</Badge>}</span>
-        {status && <span class="txid wide-only">txid {status.committed_txid}</span>}
+        {status && !hasNoData(status) && <span class="txid wide-only">txid {status.committed_txid}</span>}
         <div class="controls">
           {status && (
             <Button

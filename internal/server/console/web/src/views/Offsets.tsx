@@ -84,7 +84,7 @@ function Partitions({ offsets, filter, setFilter }: PartitionsProps) {
           value={worst ? integer(maxLag) : NONE}
           note={worst && maxLag > 0 && partitionName(worst)}
         />
-        <Stat label="As of txid" value={txid} />
+        <Stat label="As of txid" value={txid || NONE} />
       </Stats>
       <Databases databases={offsets.databases} />
       <Card title="Partitions" actions={<Filter label="Filter partitions" value={filter} onChange={setFilter} />}>

@@ -16,6 +16,7 @@ import {
 } from "../lib/format";
 import { type Health, PHASES, totalSeconds } from "../lib/health";
 import { href } from "../lib/route";
+import { hasNoData } from "../lib/standby";
 import { useStore } from "../lib/store";
 import { Chart } from "../ui/Chart";
 import { Segments } from "../ui/controls";
@@ -130,7 +131,7 @@ function Figures({ status, samples, memoryLimit }: { status: Status; samples: Sa
     <Stats>
       <Stat
         label="Committed txid"
-        value={status.committed_txid}
+        value={hasNoData(status) ? NONE : status.committed_txid}
         note={
           age === undefined ? "no commit since the start" : age < 2 ? "just now" : `${duration(Math.round(age))} ago`
         }

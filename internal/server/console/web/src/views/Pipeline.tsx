@@ -2,6 +2,7 @@ import { useQuery } from "../api/hooks";
 import { api } from "../api/routes";
 import type { Graph } from "../api/schema";
 import { href } from "../lib/route";
+import { hasNoData } from "../lib/standby";
 import { usagesOf } from "../lib/usage";
 import { Empty, Loaded } from "../ui/feedback";
 import { Card, Page, Tabs } from "../ui/layout";
@@ -15,10 +16,10 @@ export function Pipeline({ route: { path }, status, catalog }: ViewProps) {
   const showsOperators = !catalog.file || path[0] === "operators";
 
   function content(data: Graph) {
-    if (data.nodes.length === 0) {
+    if (data.nodes.length === 0 || hasNoData(status)) {
       return (
         <Card>
-          <Empty title="The pipeline is not running" />
+          <Empty title={hasNoData(status) ? "This standby has no data open" : "The pipeline is not running"} />
         </Card>
       );
     }
