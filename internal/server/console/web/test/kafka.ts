@@ -9,7 +9,7 @@ export type Topic = Awaited<ReturnType<typeof createTopic>>;
 /** Creates a topic with a new name, on the broker that TRIDENTD_TEST_KAFKA names or else on a fake one. */
 export async function createTopic(partitions: number) {
   const name = `console_${randomBytes(4).toString("hex")}`;
-  const child = spawn("go", ["run", "-ldflags=-s -w", "./internal/server/console/broker", name, `${partitions}`], {
+  const child = spawn("go", ["run", "-ldflags=-s -w", "./internal/test/testenv/broker", name, `${partitions}`], {
     cwd: "../../../..",
     stdio: ["pipe", "pipe", "inherit"],
   });
