@@ -208,8 +208,13 @@ func (s *surveyor) byLeader() map[int32][]*surveyed {
 func (s *surveyor) ask(ctx context.Context, leader int32, parts []*surveyed) {
 	iso := s.e.cfg.Isolation
 	s.list(ctx, leader, parts, ReadUncommitted, tsEarliest, func(u *surveyed, o int64) { u.Start = o })
-	s.list(ctx, leader, parts, iso, tsLatest, func(u *surveyed, o int64) { u.End = o })
-	s.list(ctx, leader, parts, ReadUncommitted, tsLatest, func(u *surveyed, o int64) { u.LogEnd = max(o, u.End) })
+	// The log's end comes first. In the other order, a record that arrives between the two requests would seem to be
+	// hidden by an open transaction.
+	s.list(ctx, leader, parts, ReadUncommitted, tsLatest, func(u *surveyed, o int64) { u.LogEnd = o })
+	s.list(ctx, leader, parts, iso, tsLatest, func(u *surveyed, o int64) {
+		u.End = o
+		u.LogEnd = max(u.LogEnd, o)
+	})
 	if !s.q.Time.IsZero() {
 		s.list(ctx, leader, parts, iso, s.q.Time.UnixMilli(), func(u *surveyed, o int64) { u.At = orEnd(o, u) })
 	}

@@ -129,3 +129,24 @@ func TestSurveyEnds(t *testing.T) {
 		t.Error("no error of a context that has ended")
 	}
 }
+
+func TestSurveyTakesNoNewRecordForAnOpenTransaction(t *testing.T) {
+	c := fakeCluster(t)
+	c.create("t", 1, nil)
+	c.produce("t", 0, "a")
+	c.fake.ControlKey(int16(kmsg.ListOffsets), func(kmsg.Request) (kmsg.Response, error, bool) {
+		c.fake.KeepControl()
+		c.fake.SleepControl(func() { c.produce("t", 0, "between two requests") })
+		return nil, nil, false
+	})
+	if s := surveyOf(t, c.config("t"), emitter.SurveyQuery{})[0]; s.Err != nil || s.End < 3 || s.LogEnd != s.End {
+		t.Errorf("without a transaction: %+v", s)
+	}
+
+	x := c.begin("open")
+	x.produce("t", 0, "hidden")
+	if s := surveyOf(t, c.config("t"), emitter.SurveyQuery{})[0]; s.Err != nil || s.LogEnd <= s.End {
+		t.Errorf("with an open transaction: %+v", s)
+	}
+	x.end(false)
+}
