@@ -37,6 +37,8 @@ func (s shedder) Gone() []batch.Partition {
 	return s.e.toArchive()
 }
 
+func (s shedder) IsFinished(p batch.Position) bool { return s.e.isFinished(p) }
+
 func (s shedder) Tags(p batch.Position) []string { return s.e.source.tagsOf(p) }
 
 func (s shedder) Forget(archived []batch.Partition) {

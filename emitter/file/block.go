@@ -22,6 +22,9 @@ type block struct {
 	values  int64    // the total size of the records' values
 	form    identity // how the file is read; without a fingerprint
 
+	// isFollowed says that the file did not end with the block when that was cut.
+	isFollowed bool
+
 	before progress // summarizes the part of the file before raw
 
 	memory  *blockMemory // holds raw and records; nil if it is not to be reused

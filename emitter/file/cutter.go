@@ -1,6 +1,7 @@
 package file
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -363,6 +364,9 @@ func (c *cutter) resize(size int) {
 	c.buf, c.have = buf, buf[:copy(buf, c.have)]
 }
 
+// hasUncutRecord reports whether more than white space and the end of a JSON array has been read and not consumed.
+func (c *cutter) hasUncutRecord() bool { return len(bytes.Trim(c.have, "] \t\r\n")) > 0 }
+
 // cut returns the next records, at least one, or io.EOF if there is none. It returns any other error only after the
 // records before it.
 func (c *cutter) cut(ctx context.Context, end ending) (*block, error) {
@@ -389,7 +393,11 @@ func (c *cutter) cut(ctx context.Context, end ending) (*block, error) {
 		}
 		before := c.pos
 		if c.known {
-			if b, err := c.take(now, full); b != nil || err != nil {
+			b, err := c.take(now, full)
+			if b != nil {
+				b.isFollowed = !errors.Is(readErr, io.EOF) || c.hasUncutRecord()
+			}
+			if b != nil || err != nil {
 				return b, err
 			}
 		}

@@ -1,8 +1,12 @@
 package file
 
 import (
+	"errors"
+	"os"
 	"slices"
 	"time"
+
+	"github.com/tridentd/tridentd/batch"
 )
 
 // maxListedDeleted is the number of deleted files that stay in the status. Each adds to the cost of planning a batch.
@@ -27,4 +31,18 @@ func (e *Emitter) unlistDeleted() {
 	}
 	e.order = slices.DeleteFunc(e.order, func(f *partition) bool { return !f.admitted })
 	e.linkSequences()
+}
+
+// isFinished reports whether the file of an unlisted position has been deleted after it was read to its end. Nothing
+// shows whether it has grown in between. A file without a committed record may have had any number of them.
+func (e *Emitter) isFinished(p batch.Position) bool {
+	id, _ := parseIdentity(p.Identity) // restore has checked it
+	if p.Next == 0 || id.more {
+		return false
+	}
+	if e.source.matches(p.Topic) { // a log's path may hold a later generation
+		return true
+	}
+	_, err := os.Stat(resolve(e.dir, p.Topic)) // it may only have been taken out of the source's paths
+	return errors.Is(err, os.ErrNotExist)
 }

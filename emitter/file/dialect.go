@@ -128,6 +128,7 @@ type identity struct {
 	quotes []int64     // ascending starts of the CSV records with an unclosed quote; see cutOpen
 	head   fingerprint // of the first records of a rotated log; zero for other files
 	job    jobFacts
+	more   bool // the file was known to continue after the position
 }
 
 func (id identity) String() string {
@@ -161,6 +162,7 @@ func (id identity) String() string {
 	add(id.head.bytes > 0, "head=%s", id.head)
 	add(id.job.isMarked, "job")
 	add(id.job.replaces, "replaces")
+	add(id.more, "more")
 	return b.String()
 }
 
@@ -209,6 +211,8 @@ func parseIdentity(s string) (identity, error) {
 			id.job.isMarked = true
 		case "replaces":
 			id.job.replaces = true
+		case "more":
+			id.more = true
 		}
 	}
 	if _, known := encodingNamed(id.encoding); !known || id.String() != s {

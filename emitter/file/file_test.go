@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/debug"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -282,7 +283,7 @@ func TestChangedFiles(t *testing.T) {
 			r.want(p, "one", "two")
 			saved := maps.Clone(r.at)
 			r.close()
-			if want := "8:"; !strings.HasPrefix(saved[p].Identity, want) || len(saved[p].Identity) != len(want)+16 {
+			if !regexp.MustCompile(`^8:[0-9a-f]{16};more$`).MatchString(saved[p].Identity) {
 				t.Errorf("identity %q", saved[p].Identity)
 			}
 

@@ -170,6 +170,7 @@ func (e *Emitter) restore(p batch.Position) error {
 	if latest.at.bytes > 0 || latest.head.bytes > 0 || p.Next > 0 && p.Identity != "" {
 		form = e.source.upgrade(latest)
 		form.job = jobFacts{} // they do not affect how the file is read
+		form.more = false
 	}
 	f := e.newPartition(p.Partition, at, form)
 	f.acked = p.Next

@@ -158,6 +158,7 @@ func (f *partition) plan(from int64, limit emitter.Limit) (batch.Range, bool) {
 	}
 	id := last.identity(n)
 	id.job = f.job
+	id.more = n < f.next || last.isFollowed
 	return batch.Range{Partition: f.id, Start: from, End: n, Identity: id.String(), LeaderEpoch: batch.NoEpoch}, true
 }
 

@@ -15,6 +15,8 @@ type Source interface {
 	Due() bool
 	// Gone returns the partitions to archive, and resets Due. None of them is admitted.
 	Gone() []batch.Partition
+	// IsFinished reports whether a partition that is not listed has disappeared after all its known records committed.
+	IsFinished(batch.Position) bool
 	// Tags returns Entry.Tags for a position.
 	Tags(batch.Position) []string
 	// Forget lets the emitter drop partitions from its memory, because their positions have been archived.

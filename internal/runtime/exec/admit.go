@@ -175,7 +175,8 @@ func (p *planner) admit(ctx context.Context, em emitter.Emitter, starts []batch.
 	return nil
 }
 
-// warnUnlisted logs the saved positions that no source reads, unless they have just been archived.
+// warnUnlisted logs the saved positions that no source reads, unless they have just been archived, or are those
+// of files that were read to their end and deleted.
 func (p *planner) warnUnlisted(saved []txstate.SavedPosition) {
 	listed := map[batch.Partition]bool{}
 	for _, em := range p.sources.emitters {
@@ -186,10 +187,14 @@ func (p *planner) warnUnlisted(saved []txstate.SavedPosition) {
 	for _, at := range saved {
 		isUnused := p.plan.Import() != nil || slices.Contains(p.plan.Following.Unused, at.Source)
 		_, isCurrent := p.line.position(at.Partition)
-		if isCurrent && !listed[at.Partition] && !isUnused {
-			p.log.Warn("a partition with a saved position is not listed any more; its position is kept",
-				"source", at.Source, "topic", at.Topic, "partition", at.Number, "offset", at.Next)
+		if !isCurrent || listed[at.Partition] || isUnused {
+			continue
 		}
+		if s := p.shedding[at.Source]; s != nil && s.IsFinished(at.Position) {
+			continue
+		}
+		p.log.Warn("a partition with a saved position is not listed any more, and may have unread records; its position is kept",
+			"source", at.Source, "topic", at.Topic, "partition", at.Number, "offset", at.Next)
 	}
 }
 

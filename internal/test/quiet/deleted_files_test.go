@@ -40,3 +40,31 @@ CREATE MATERIALIZED VIEW hours AS SELECT window_start, count(*) AS n FROM orders
 		t.Errorf("replay --verify: exit %d\n%s", code, said)
 	}
 }
+
+func TestAStartWarnsOnlyOfDeletedFilesWithUnreadRecords(t *testing.T) {
+	const warning = "is not listed any more"
+	j := e2e.SQLJob(t, `
+SET batch.max_records = 1;
+CREATE TABLE orders (id int) WITH (connector = 'file', paths = '*.json*', format = 'json');
+CREATE MATERIALIZED VIEW total AS SELECT count(*) AS n, sum(id) AS ids FROM orders;
+`)
+	read := map[string]string{
+		"lines.jsonl":   `{"id":1}` + "\n" + `{"id":2}` + "\n\n",
+		"unended.jsonl": `{"id":1}` + "\n" + `{"id":2}`,
+		"array.json":    `[{"id":1}, {"id":2}]` + "\n",
+	}
+	for name, content := range read {
+		j.Put(name, content)
+	}
+	j.Run(0)
+	for name := range read {
+		j.Removes(filepath.Join(j.Dir, name))
+	}
+	j.Put("next.jsonl", `{"id":3}`+"\n")
+	j.Lacks(j.Run(0), warning)
+
+	j.Put("stopped.jsonl", `{"id":4}`+"\n"+`{"id":"bad"}`+"\n")
+	j.Run(4)
+	j.Removes(filepath.Join(j.Dir, "stopped.jsonl"))
+	j.Tells(j.Run(0), warning, "topic=stopped.jsonl")
+}
