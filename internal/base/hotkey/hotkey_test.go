@@ -100,6 +100,8 @@ func TestEstimateIsCloseToTheExactCount(t *testing.T) {
 		"nearly all":        mix(0.99),
 		"two hot keys":      mix(0.5, 0.3),
 		"one of three":      mix(0.8, 0.1, 0.1),
+		"half, of three":    mix(0.5, 0.25, 0.25),
+		"half, of four":     mix(0.5, 0.2, 0.2, 0.1),
 		"every second row":  func(n int) int64 { return int64(n % 2 * (firstRare + n)) },
 		"only the end":      func(n int) int64 { return int64(max(rows/2-n, 0) * firstRare) },
 		"only the start":    func(n int) int64 { return int64(max(n-rows/2, 0) * firstRare) },

@@ -19,10 +19,12 @@ const (
 	// minFraction is the fraction of the rows from which a key can be hot.
 	minFraction = 0.2
 
-	// If at most fewKeys keys have nearlyAll rows, a hot one must have minLead times the mean of the others.
+	// If at most fewKeys keys have nearlyAll rows, a hot one must have minLead times the mean of the others. Among
+	// three or more keys, aboutHalf of the rows is enough.
 	fewKeys   = 8
 	nearlyAll = 0.95
 	minLead   = 3
+	aboutHalf = 0.45
 )
 
 // summary counts the most frequent keys of one exchange. It uses the algorithm Space-Saving (Metwally, Agrawal and
@@ -109,7 +111,8 @@ func (s *summary) isEvenlySpread() bool {
 	for others, c := range s.keys[:min(len(s.keys), fewKeys)] {
 		sum += c.rows
 		if sum >= nearlyAll*s.rows {
-			return first*float64(others) < minLead*(sum-first)
+			hasHalf := others >= 2 && first >= aboutHalf*s.rows
+			return !hasHalf && first*float64(others) < minLead*(sum-first)
 		}
 	}
 	return false
