@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -209,6 +210,20 @@ func TestSeveralPipelinesNeedAName(t *testing.T) {
 	code := cli.Execute(t.Context(), []string{"validate", "three"}, &out, &out, engine.New("one"), engine.New("two"))
 	if want := "name a pipeline: one, two\n"; code != 2 || out.String() != want {
 		t.Errorf("exit code %d, output %q; want 2, %q", code, &out, want)
+	}
+}
+
+func TestValidatePrintsTheDefaultsOfEventTime(t *testing.T) {
+	t.Parallel()
+	p := engine.New("timed")
+	in := engine.From(p, "in", file.Paths("*.txt"), codec.String())
+	timed := in.EventTime(func(string) time.Time { return time.Unix(0, 0) }, time.Second)
+	engine.Aggregate(engine.GroupBy(timed, func(w string) string { return w }, "word"), "counts", agg.Count[string]("n"))
+	var out strings.Builder
+	code := cli.Execute(t.Context(), []string{"validate"}, &out, &out, p)
+	const want = "lateness 1s, idle after 1m0s, rows more than 1h0m0s ahead do not raise the watermark"
+	if code != 0 || !strings.Contains(out.String(), want) {
+		t.Errorf("exit code %d, output %q; want %q", code, &out, want)
 	}
 }
 

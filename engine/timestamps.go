@@ -118,6 +118,8 @@ func declareEventTime(s *flow, lateness time.Duration, opts []TimeOption) bool {
 		source.timeSteps = " after " + strings.Join(paths[0].Steps, " > ")
 	}
 	s.p.describe("  event time of %s: lateness %s, idle after %s, at most %s ahead", source.plan.ID, et.Lateness, et.Idle, et.Future)
+	// The plan text is hashed, so only the line for people can have the defaults.
+	s.p.lines[len(s.p.lines)-1] = "  event time of " + source.plan.ID + ": " + et.Describe()
 	if et.Advances {
 		s.p.describe("  the watermark of %s advances while it is idle", source.plan.ID)
 		s.p.report.dependsOnBatches(&source.plan.ID, "its watermark advances with batch time while it is idle (AdvanceWhenIdle)")

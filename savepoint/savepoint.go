@@ -109,7 +109,8 @@ var (
 // CheckName checks that name is a valid savepoint name.
 func CheckName(name string) error {
 	if !namePattern.MatchString(name) || strings.HasSuffix(name, partial) {
-		return refuse("name", "name it with letters, digits, _, . and -, beginning with a letter or digit, at most 128", "savepoint name %q", name)
+		return batch.NewError(batch.Permanent, batch.CodeConfiguration, "savepoint", fmt.Errorf("the name %q is invalid", name),
+			"use at most 128 letters, digits, _, . and -; begin with a letter or a digit, and do not end in "+partial)
 	}
 	return nil
 }

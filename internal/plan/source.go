@@ -106,6 +106,19 @@ func (e *EventTime) IdleTimeout() time.Duration {
 	return DefaultIdle
 }
 
+// Describe returns the settings that are in effect, for people. It is not part of the plan text.
+func (e *EventTime) Describe() string {
+	lateness := "lateness " + e.Lateness.String()
+	if e.LatenessUnset {
+		lateness = "no lateness (a late row is a bad record)"
+	}
+	future := "rows more than " + DefaultFuture.String() + " ahead do not raise the watermark"
+	if e.Future > 0 {
+		future = "at most " + e.Future.String() + " ahead"
+	}
+	return lateness + ", idle after " + e.IdleTimeout().String() + ", " + future
+}
+
 // Defaults of EventTime.
 const (
 	DefaultIdle   = time.Minute

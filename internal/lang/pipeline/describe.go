@@ -82,11 +82,7 @@ func (p *Pipeline) lines(computed Description) []string {
 // records.
 func readingLines(s *decl.Source) (lines []string) {
 	if t := s.Time; t != nil {
-		line := fmt.Sprintf("event time %s, lateness %s, idle after %s", s.TimeField.Text, t.Lateness, cmp.Or(t.Idle, plan.DefaultIdle))
-		if t.Future > 0 {
-			line += fmt.Sprintf(", at most %s ahead", t.Future)
-		}
-		lines = append(lines, line)
+		lines = append(lines, fmt.Sprintf("event time %s, %s", s.TimeField.Text, t.Describe()))
 		if t.Advances {
 			lines = append(lines, "the watermark advances while the source is idle")
 		}

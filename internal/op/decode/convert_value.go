@@ -1,6 +1,7 @@
 package decode
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/tridentd/tridentd/decimal"
@@ -46,8 +47,11 @@ func declaredAs(c *vec.Column, v value.Value) (value.Value, error) {
 
 func parseDecimal(text []byte) (decimal.Decimal, error) {
 	d, err := decimal.Parse(vec.Text(text))
-	if err != nil {
-		return d, fmt.Errorf("%s is not a decimal: %w", clip(text), err)
+	switch {
+	case errors.Is(err, decimal.ErrSyntax): // its message would repeat this one
+		return d, fmt.Errorf("%s is not a decimal", clip(text))
+	case err != nil:
+		return d, fmt.Errorf("%s is beyond the range of a decimal: %w", clip(text), err)
 	}
 	return d, nil
 }

@@ -27,6 +27,9 @@ func savepointRestore(a *app) *cobra.Command {
 		),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return f.with(cmd.Context(), a, args, 1, "the savepoint's name", func(t *datadir.Target, place savepoint.Place, rest []string) error {
+				if err := savepoint.CheckName(rest[0]); err != nil { // before any advice about the data directory
+					return err
+				}
 				limitMemory(t)
 				o.Place = place
 				o.Name = rest[0]
