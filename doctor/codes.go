@@ -23,5 +23,6 @@ const (
 	CodeCollation   batch.Code = "collation"        // a database compares texts differently than the pipeline
 	CodeNotWritable batch.Code = "not_writable"     // a directory cannot be created or written to
 	CodeSlowPlan    batch.Code = "slow_plan"        // a rebuild would give a view a cheaper plan
+	CodeWatermark   batch.Code = "watermark"        // a watermark stands still or is far behind
 	CodeIdentity    batch.Code = "replica_identity" // a published table can lose its replica identity, or needs no FULL one
 )

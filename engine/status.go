@@ -135,7 +135,17 @@ type PartitionTime = watermark.PartitionTime
 //	HeldBy    batch.Partition  the partition that holds the watermark; it has no topic if the source has no partition
 //	HeldBack  time.Duration    how much further the watermark would be if all its partitions had reached the latest
 //	Notice    string           empty unless that is much more than the lateness, or results wait for HeldBy's first record
+//	Stall     *Stall           nil unless the watermark stands still while results wait for it, or there is a Notice
 type SourceTime = watermark.SourceTime
+
+// Stall says why a watermark does not rise. Only the process that runs the batches reports one.
+//
+//	Cause          a string type    such as "paused", "old_records" or "quiet_partition"; the HTTP API lists them all
+//	Partition      batch.Partition  the one at fault; it has no topic if the cause is not one partition
+//	NeedsAttention bool             false for what a healthy pipeline also has, such as a quiet source or a backlog
+//	Message        string
+//	Remedy         string
+type Stall = watermark.Stall
 
 // DatabaseStatus describes a database whose tables are read with [Replicate].
 //

@@ -204,8 +204,11 @@ type (
 	// Fields: Txid, Seconds, Step, Operator, Examined, Emitted, SpilledBytes, Message.
 	SlowWork = server.SlowWork
 	// SourceTime is the progress of a source in event time.
-	// Fields: Source, Watermark, Lateness, Idle, HeldBy, HeldBack, Notice.
+	// Fields: Source, Watermark, Lateness, Idle, HeldBy, HeldBack, Notice, Stall.
 	SourceTime = server.SourceTime
+	// Stall says why a watermark does not rise, and what helps.
+	// Fields: Cause, Partition, NeedsAttention, Message, Remedy.
+	Stall = server.Stall
 	// Status is the current status of a pipeline.
 	// Fields: Pipeline, Version, PID, Data, Listen, Started, Uptime, Role, Cluster, Ready, Reasons, Stopping, Held,
 	// Paused, File, Epoch, Committed, CommittedAt, InFlight, Partitions, EventTimes, Databases, Drift, Mirrors, Sinks,

@@ -22,6 +22,18 @@ type SourceTime struct {
 	HeldBack float64 `json:"held_back_seconds"`
 	// Notice is empty unless HeldBy holds the others back by much more than the lateness, or by having no record.
 	Notice string `json:"notice,omitempty"`
+	// Stall is nil unless the watermark stands still while results wait for it, or there is a Notice. Only the process
+	// that runs the batches reports one.
+	Stall *Stall `json:"stall,omitempty"`
+}
+
+// Stall says why a watermark does not rise, and what helps. openapi.yaml documents its fields.
+type Stall struct {
+	Cause          string           `json:"cause"`
+	Partition      *LedgerPartition `json:"partition,omitempty"`
+	NeedsAttention bool             `json:"needs_attention"`
+	Message        string           `json:"message"`
+	Remedy         string           `json:"remedy"`
 }
 
 // PartitionTime is the progress of a partition in event time.

@@ -1198,6 +1198,27 @@ components:
         notice:
           description: Present if that is over twice the lateness plus a minute, or if results wait for held_by's first record
           type: string
+        stall: {$ref: "#/components/schemas/Stall"}
+    Stall:
+      description: >-
+        Why a watermark stands still while results wait for it, or why it has a notice. Only the process that runs the
+        batches reports one.
+      type: object
+      required: [cause, needs_attention, message, remedy]
+      properties:
+        cause:
+          description: >-
+            paused: an operator has paused the pipeline. unreadable: the partition cannot be read. no_partition: the source
+            has none. old_records: the partition is busy, but its records are late or far older than those of others.
+            backlog: it has unprocessed records. open_transaction: one hides its next records. same_time: it is busy, but
+            its event times do not advance. quiet_partition: it is quiet, but not idle yet. silent_side: a join waits for
+            the source. future_rows: all that waits is ahead of the clock. quiet_source: all partitions are quiet.
+          enum: [paused, unreadable, no_partition, old_records, backlog, open_transaction, same_time, quiet_partition,
+                 silent_side, future_rows, quiet_source]
+        partition: {$ref: "#/components/schemas/Partition"}
+        needs_attention: {type: boolean, description: "False for what a healthy pipeline also has, such as a quiet source"}
+        message: {type: string}
+        remedy: {type: string}
     Waits:
       type: object
       required: [txid, waits]
@@ -1219,7 +1240,8 @@ components:
           description: >-
             watermark: a later record in held_by. record: one in any partition of the source, which is idle.
             clock: the passing of time. match: the other row of a join. batch: the next batch.
-          enum: [watermark, record, clock, match, batch]
+            resume: the end of a pause.
+          enum: [watermark, record, clock, match, batch, resume]
         source: {type: string, description: The source whose watermark it waits for}
         held_by: {$ref: "#/components/schemas/Partition"}
         watermark: {type: string, format: date-time, description: Of that source}

@@ -45,6 +45,7 @@ var (
 	Doctor            = Command{name: "doctor"}
 	Pause             = Command{name: "pause"}
 	Query             = Command{name: "query"}
+	Resume            = Command{name: "resume", function: "Handle.Resume"}
 	Reload            = Command{name: "reload"}
 	Status            = Command{name: "status"}
 

@@ -76,7 +76,7 @@ func remoteLag(ctx context.Context, w io.Writer, client *server.Client, format s
 		return err
 	}
 	waits, unread := client.Waits(ctx)
-	printWaits(w, st.EventTimes, waits, unread)
+	printWaits(w, datadir.SourceTimesIn(&st), waits, unread)
 	return nil
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/operate/backend"
+	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/state"
@@ -80,7 +81,7 @@ func (a *app) printReport(ctx context.Context, client *server.Client, st *server
 	if err := printStatus(w, st, format, a.help.program); err != nil {
 		return err
 	}
-	printWaits(w, st.EventTimes, waits, unread)
+	printWaits(w, datadir.SourceTimesIn(st), waits, unread)
 	w = safetext.NewWriter(w)
 	printBases(w, disk, a.help.program)
 	if unavailable != nil {

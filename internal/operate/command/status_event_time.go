@@ -44,11 +44,14 @@ func eventTimeValues(t *server.PartitionTime) []value.Value {
 	return []value.Value{latest, value.BoolOf(t.Idle), value.BoolOf(t.HoldsWatermark)}
 }
 
-// printWaits prints the notices of the sources and the results that wait, or the error with which reading those has
-// failed. A daemon of an earlier release has no answer, which is not worth a line.
+// printWaits prints the stalls and notices of the sources, and the results that wait or the error with which reading
+// those has failed. A daemon of an earlier release has no answer, which is not worth a line.
 func printWaits(w io.Writer, sources []server.SourceTime, all server.Waits, unavailable error) {
 	w = safetext.NewWriter(w)
 	for _, s := range sources {
+		if s.Stall != nil {
+			fmt.Fprintf(w, "warning: %s (%s)\n", s.Stall.Message, s.Stall.Remedy)
+		}
 		if s.Notice != "" {
 			fmt.Fprintf(w, "notice: %s\n", s.Notice)
 		}

@@ -162,6 +162,7 @@ func runningStore(subject string, st *server.Status) store {
 		s.findings = append(s.findings, clusterFinding(st.Cluster))
 	}
 	s.findings = append(s.findings, viewFindings(st.ImpairedViews)...)
+	s.findings = append(s.findings, stallFindings(st)...)
 	for _, cause := range st.Drift {
 		s.findings = append(s.findings, doctor.Finding{
 			Level: doctor.Warn, Subject: "postgres", Code: batch.CodeConfiguration, Text: cause, Remedy: receiver.RemedyDrift,

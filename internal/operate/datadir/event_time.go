@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/internal/operate/waits"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/query"
@@ -20,8 +21,42 @@ func SourceTimesOf(sources []watermark.SourceTime) (all []server.SourceTime) {
 	for _, s := range sources {
 		all = append(all, server.SourceTime{
 			Source: s.Source, Watermark: s.Watermark, Lateness: s.Lateness.Seconds(), Idle: s.Idle,
-			HeldBy: partitionOrNil(s.HeldBy), HeldBack: s.HeldBack.Seconds(), Notice: s.Notice,
+			HeldBy: partitionOrNil(s.HeldBy), HeldBack: s.HeldBack.Seconds(), Notice: s.Notice, Stall: stallOf(s.Stall),
 		})
+	}
+	return all
+}
+
+func stallOf(s *watermark.Stall) *server.Stall {
+	if s == nil {
+		return nil
+	}
+	return &server.Stall{
+		Cause: string(s.Cause), Partition: partitionOrNil(s.Partition), NeedsAttention: s.NeedsAttention,
+		Message: s.Message, Remedy: s.Remedy,
+	}
+}
+
+// SourceTimesIn returns the event times of a status. For a worker they are the master's, which alone knows of stalls.
+func SourceTimesIn(st *server.Status) []server.SourceTime {
+	if c := st.Cluster; c != nil && c.MasterStatus != nil && len(c.MasterStatus.EventTimes) > 0 {
+		return c.MasterStatus.EventTimes
+	}
+	return st.EventTimes
+}
+
+// stallFindings reports the stalled watermarks of a running pipeline.
+func stallFindings(st *server.Status) (all []doctor.Finding) {
+	for _, s := range SourceTimesIn(st) {
+		if s.Stall == nil {
+			continue
+		}
+		f := doctor.Finding{Subject: "watermark", Text: s.Stall.Message, Remedy: s.Stall.Remedy}
+		if s.Stall.NeedsAttention {
+			f.Level = doctor.Warn
+			f.Code = doctor.CodeWatermark
+		}
+		all = append(all, f)
 	}
 	return all
 }
@@ -51,7 +86,7 @@ func (s *Head) SourceTimes() []server.SourceTime {
 	if s.stored != nil {
 		return SourceTimesOf(s.stored.Sources)
 	}
-	return s.Status.EventTimes
+	return SourceTimesIn(&s.Status)
 }
 
 // addEventTimes sets Lag.EventTime.

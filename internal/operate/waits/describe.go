@@ -36,7 +36,7 @@ func (w *Wait) future() phrase.Phrase {
 		return phrase.Plain("")
 	}
 	counted := phrase.Of("; %s because of future rows, which do not raise the watermark", phrase.Count(w.Future, "waits", "wait"))
-	hasNoOtherRows := w.Cause == Record || w.Watermark.IsZero() && w.Future == w.Count
+	hasNoOtherRows := w.Cause == Record || w.Cause != Resume && w.Watermark.IsZero() && w.Future == w.Count
 	if !hasNoOtherRows {
 		return counted
 	}
@@ -81,6 +81,8 @@ func (w *Wait) items() string {
 func (w *Wait) awaited(p *plan.Plan) phrase.Phrase {
 	source := phrase.Source(w.HeldBy.Source)
 	switch {
+	case w.Cause == Resume:
+		return phrase.Plain("the pipeline to be resumed")
 	case w.Cause == Batch:
 		return phrase.Plain("the next batch")
 	case w.Cause == Clock && w.ByBatch:

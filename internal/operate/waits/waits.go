@@ -30,6 +30,8 @@ const (
 	Match Cause = "match"
 	// Batch is the next batch, because the watermark has reached the result, or will in that batch.
 	Batch Cause = "batch"
+	// Resume is the end of a pause.
+	Resume Cause = "resume"
 )
 
 // Wait describes the items of one kind that one operator holds back.
@@ -155,6 +157,11 @@ func (w *Wait) findCause(p *plan.Plan, st *plan.State, sources []watermark.Sourc
 	awaited := awaitedOf(p, st, behind, sources)
 	w.HeldBy = awaited.HeldBy
 	w.Watermark = awaited.Watermark
+	if slices.ContainsFunc(sources, isPaused) {
+		w.Cause = Resume
+		w.HeldBy = batch.Partition{Source: awaited.Source}
+		return
+	}
 	if !awaited.Idle {
 		return
 	}
@@ -164,6 +171,10 @@ func (w *Wait) findCause(p *plan.Plan, st *plan.State, sources []watermark.Sourc
 	if advances(p, awaited) {
 		w.Cause = Clock
 	}
+}
+
+func isPaused(s watermark.SourceTime) bool {
+	return s.Stall != nil && s.Stall.Cause == watermark.Paused
 }
 
 // awaitedOf returns the source that must move first for the state st to release a result. behind lists those of its

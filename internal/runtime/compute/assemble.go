@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/invariant"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -37,8 +38,24 @@ type Result struct {
 	Carry   Carry
 	// Schemas are those of the states that the batch writes although SchemasOf does not list them.
 	Schemas []state.Schema
+	// Late is the set of the partitions of which a record has been rejected as late. No result depends on it.
+	Late map[batch.Partition]bool
 
 	adoptedChains []string // the sinks whose recorded chain has replaced another one; see adoptSinkChain
+}
+
+// noteIfLate updates Late for a row that the task of a partition has rejected.
+func (res *Result) noteIfLate(r *plan.Rejected, task batch.Partition) {
+	if r.Kind != plan.RejectLate {
+		return
+	}
+	if res.Late == nil {
+		res.Late = map[batch.Partition]bool{}
+	}
+	if r.From != nil {
+		task = r.From.Partition
+	}
+	res.Late[task] = true
 }
 
 // assemble combines the output of all stages with the previous batch's carry. It reads only what has spilled.
@@ -51,6 +68,7 @@ func (p *Program) assemble(j *Job, before Carry, after *watermark.Times, out *st
 		res.Counts.Filtered += t.Filtered
 		for _, r := range t.AllRejected {
 			p.countRejected(&res.Counts, r, t.Policy)
+			res.noteIfLate(r, t.Partition)
 		}
 	}
 	p.assembleRejected(res, out.expiredRejected)

@@ -119,6 +119,10 @@ type cursor struct {
 	// loadEnd is the result of endOfLoad, once hasLoadEnd is set.
 	loadEnd    int64
 	hasLoadEnd bool
+	// arrivedAt and isLate are as in watermark.Reading. They and backlog serve only to explain stalls.
+	arrivedAt time.Time
+	isLate    bool
+	backlog   backlogMark
 }
 
 // setCursor adds or replaces the cursor of a partition. The caller holds p.mu.

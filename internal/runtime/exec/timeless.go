@@ -50,6 +50,8 @@ func (p *planner) noteTimeless(res *compute.Result) {
 			}
 		default:
 			c.timelessAt = time.Time{}
+			c.arrivedAt = res.Job.Time
+			c.isLate = res.Late[r.Partition]
 			if res.Job.Time.After(c.shownAt) { // an outage may have ended since
 				c.shownAt = res.Job.Time
 			}

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/coordinator/runner"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/sorting"
@@ -56,7 +55,7 @@ func (s *Supervisor) Status() Status {
 		if c.migrating != "" { // the previous version runs
 			st.Reasons = append(st.Reasons, c.migrating)
 		}
-		st.addPartitions(t.exec, t.plan)
+		st.addPartitions(t.exec, t.plan, s.Paused())
 		st.addDatabases(t.exec, t.plan)
 		st.addSuspendedViews(t.exec)
 		st.addSinks(t.exec, t.plan)
@@ -199,10 +198,9 @@ func (st *Status) addDelays(waits []string, retrying error) {
 	}
 }
 
-func (st *Status) addPartitions(x *exec.Executor, pl *plan.Plan) {
-	times := x.EventTimes()
+func (st *Status) addPartitions(x *exec.Executor, pl *plan.Plan, isPaused bool) {
+	times := x.EventTimes(isPaused, st.Failing)
 	st.EventTimes = times.Sources
-	var unreadable []batch.Partition
 	for _, em := range x.Emitters() {
 		for _, s := range em.Status() {
 			ps := PartitionStatus{Partition: s.Partition, Committed: -1, End: s.End, LogEnd: s.LogEnd, Err: s.Err}
@@ -214,7 +212,6 @@ func (st *Status) addPartitions(x *exec.Executor, pl *plan.Plan) {
 				ps.Oldest = time.UnixMilli(s.Oldest).UTC()
 			}
 			if s.Err != nil {
-				unreadable = append(unreadable, s.Partition)
 				st.Reasons = append(st.Reasons, pl.Speller().Sprintf("%s: %v", pl.NamePartition(s.Partition), s.Err))
 			}
 			if ps.Err == nil { // a lagging topic does not make the pipeline unready
@@ -224,7 +221,7 @@ func (st *Status) addPartitions(x *exec.Executor, pl *plan.Plan) {
 		}
 	}
 	sorting.Sort(st.Partitions, func(a, b PartitionStatus) int { return a.Compare(b.Partition) })
-	st.Warnings = slices.Concat(st.Warnings, x.WatermarkWarnings(unreadable), x.LoadingWarnings())
+	st.Warnings = slices.Concat(st.Warnings, times.Pins, x.LoadingWarnings())
 }
 
 func (st *Status) addSinks(x *exec.Executor, p *plan.Plan) {

@@ -73,14 +73,16 @@ func (s *Supervisor) LiveProfile() exec.Profile {
 	return p
 }
 
-// watchSlowWork samples and logs slow work in the background, until stop is called.
+// watchSlowWork samples and logs slow work and stalled watermarks in the background, until stop is called.
 func (s *Supervisor) watchSlowWork() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		w := &slowWatch{s: s}
+		var stalls stallLog
 		for expires(slowPoll, ctx.Done()) {
 			w.sample(ctx)
+			stalls.sample(s)
 		}
 	})
 	return func() {

@@ -1,7 +1,6 @@
 package watermark
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -28,6 +27,7 @@ type SourceTime struct {
 	HeldBy    batch.Partition
 	HeldBack  time.Duration
 	Notice    string
+	Stall     *Stall
 }
 
 // PartitionTime is the progress of a partition in event time. engine.PartitionTime documents its fields.
@@ -41,6 +41,8 @@ type PartitionTime struct {
 type Overview struct {
 	// Sources lists the sources that have event time, in the order of the plan.
 	Sources []SourceTime
+	// Pins has a warning for each source that pins the history of a table. Only Progress.Overview sets it.
+	Pins []string
 
 	times *Times
 	idle  Idleness
@@ -119,8 +121,7 @@ func (t *Times) skew(p *plan.Plan, source int, holder batch.Partition, idle Idle
 			return 0, ""
 		}
 		return 0, p.Speller().Sprintf("%s holds the watermark back: it has had no record yet, while other partitions have "+
-			"reached %s. It becomes idle after %s without records (shorten %s to wait less)", name, ShortTime(timeOf(ahead)),
-			plan.Duration(cmp.Or(rule.Idle, plan.DefaultIdle)), idleOption)
+			"reached %s", name, ShortTime(timeOf(ahead)))
 	}
 	reached := timeOf(at)
 	remark := "The lateness is " + plan.Duration(rule.Lateness)
@@ -161,8 +162,6 @@ func (t *Times) othersBehind(p *plan.Plan, holder batch.Partition, idle Idleness
 	}
 	return text
 }
-
-var idleOption = phrase.Option("time.idle").InSQL("idle").InGo("engine.IdleAfter")
 
 // latestWith returns the latest event time of a source and of those that share a state with it. isUsed reports whether
 // the source's watermark is the clock of any state.

@@ -1,19 +1,54 @@
 package watermark
 
 import (
-	"cmp"
+	"math"
 	"slices"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// stallAfter is how long a watermark must stand still to be reported, unless its source's idle timeout is shorter.
-const stallAfter = 10 * time.Second
+// This file is the one place that decides why a watermark does not rise, and what helps. The log, the commands and the
+// console only show its result.
+
+const (
+	// stallAfter is how long a watermark must stand still to be reported, unless its source's idle timeout is shorter.
+	stallAfter = 10 * time.Second
+	// busyFor is how long a partition counts as busy after a record, unless it becomes idle sooner.
+	busyFor = time.Minute
+)
+
+// Cause says why a watermark does not rise.
+type Cause string
+
+// The causes. They are part of the HTTP API, and openapi.yaml describes them.
+const (
+	Paused          Cause = "paused"
+	Unreadable      Cause = "unreadable"
+	NoPartition     Cause = "no_partition"
+	OldRecords      Cause = "old_records"
+	Backlog         Cause = "backlog"
+	OpenTransaction Cause = "open_transaction"
+	SameTime        Cause = "same_time"
+	QuietPartition  Cause = "quiet_partition"
+	SilentSide      Cause = "silent_side"
+	FutureRows      Cause = "future_rows"
+	QuietSource     Cause = "quiet_source"
+)
+
+// Stall explains a watermark that stands still or is far behind. engine.Stall documents its fields.
+type Stall struct {
+	Cause          Cause
+	Partition      batch.Partition
+	NeedsAttention bool
+	Message        string
+	Remedy         string
+}
 
 // Wait is a state that holds results back until the watermark reaches a time.
 type Wait struct {
@@ -23,6 +58,22 @@ type Wait struct {
 	State   *plan.State
 }
 
+// Reading is the condition in which a run finds a partition.
+type Reading struct {
+	Partition    batch.Partition
+	IsUnreadable bool
+	// HasBacklog says that it has more unprocessed records than a run that keeps up would leave.
+	HasBacklog bool
+	// InTransaction says that all its readable records are processed, and that an open transaction hides the next.
+	InTransaction bool
+	// ArrivedAt is the timestamp of the run's last batch that has found an event time in it, or zero.
+	ArrivedAt time.Time
+	// IsLate says that this batch has rejected some of its records as late.
+	IsLate bool
+	// IsLive says that this batch came after the run had caught up with the partition.
+	IsLive bool
+}
+
 // Progress is the condition of a run's watermarks at one moment. It explains to the user what they hold up.
 type Progress struct {
 	Plan  *plan.Plan
@@ -30,14 +81,39 @@ type Progress struct {
 	Now   time.Time
 	// Raised holds, by index in Plan.Sources, a time since which the source's watermark has not risen.
 	Raised []time.Time
-	// Idle is that of the last batch.
+	// Idle has the partitions that are idle now.
 	Idle Idleness
-	// Unreadable lists the partitions that cannot be read at present.
-	Unreadable []batch.Partition
+	// Readings holds the partitions of each source, by index in Plan.Sources.
+	Readings [][]Reading
+	// IsPaused says that an operator has paused the pipeline.
+	IsPaused bool
+	// Blocked lists the sources that a failure keeps from being read. That failure is reported with its own remedy.
+	Blocked []int
 }
 
-// stall collects the states that wait for one source.
-type stall struct {
+// Overview describes the event times, with the stall of each source that has one.
+func (p *Progress) Overview(waits []Wait) *Overview {
+	o := p.Times.Overview(p.Plan, p.Idle, waits)
+	timed := p.Times.timedSources(p.Plan)
+	sources := make([]suspect, len(p.Plan.Sources))
+	for i := range o.Sources {
+		s := &o.Sources[i]
+		sources[timed[s.Source]] = suspect{SourceTime: s, index: timed[s.Source], until: math.MaxInt64}
+	}
+	p.addWaits(sources, waits)
+	for i := range sources {
+		if s := &sources[i]; p.isHeld(s) && (len(s.states) > 0 || s.isSkewed()) {
+			s.Stall = p.stallOf(s)
+		}
+	}
+	o.Pins = p.pins(sources)
+	return o
+}
+
+// suspect is a source with the states that wait for it. It is the zero value if the source has no event time.
+type suspect struct {
+	*SourceTime
+	index  int // in Plan.Sources
 	states phrase.Names
 	until  int64
 	table  string // the source of a table that follows this one, or ""
@@ -45,37 +121,29 @@ type stall struct {
 	isFuture bool
 }
 
-// Stalls returns a warning for each source whose watermark stands still while states wait for it.
-func (p *Progress) Stalls(waits []Wait) (warnings []string) {
-	stalls := make([]stall, len(p.Plan.Sources))
+// isSkewed reports whether the partition that holds the watermark is far behind others.
+func (s *suspect) isSkewed() bool { return s.Notice != "" }
+
+// addWaits assigns each waiting state to the sources that must advance for it.
+func (p *Progress) addWaits(sources []suspect, waits []Wait) {
 	horizons := HorizonsAt(p.Plan, p.Times, p.Now)
 	for _, w := range waits {
 		clock := p.Times.Least(w.Sources)
 		for _, source := range w.Sources {
-			if p.Times.Marks[source] != clock || !p.standsStill(source) {
+			if p.Times.Marks[source] != clock || !p.isHeld(&sources[source]) {
 				continue
 			}
-			for _, holder := range p.holders(source, w.Until) {
-				stalls[holder].add(w, horizons.Of(w.State))
+			for _, holder := range p.holders(&sources[source], w.Until) {
+				sources[holder].add(w, horizons.Of(w.State))
 				if holder != source {
-					stalls[holder].table = p.Plan.Sources[source].ID
+					sources[holder].table = p.Plan.Sources[source].ID
 				}
 			}
 		}
 	}
-	for source, s := range stalls {
-		if len(s.states) == 0 || !p.standsStill(source) {
-			continue
-		}
-		if cause := p.cause(source, s); cause != nil {
-			warnings = append(warnings, p.Plan.Speller().Sprintf("%s holds back %s: %s, and %s",
-				phrase.Source(p.Plan.Sources[source].ID), s.states, p.describeMark(source), cause))
-		}
-	}
-	return warnings
 }
 
-func (s *stall) add(w Wait, horizon Horizon) {
+func (s *suspect) add(w Wait, horizon Horizon) {
 	if len(s.states) == 0 || w.Until < s.until {
 		s.until = w.Until
 		s.isFuture = horizon.IsFuture(w.Until)
@@ -85,67 +153,196 @@ func (s *stall) add(w Wait, horizon Horizon) {
 	}
 }
 
+// isHeld reports whether a source's watermark stands still or is far behind.
+func (p *Progress) isHeld(s *suspect) bool {
+	return s.SourceTime != nil && (p.IsPaused || s.isSkewed() || p.standsStill(s.index))
+}
+
 func (p *Progress) standsStill(source int) bool {
-	rule := p.Plan.Sources[source].Time
-	return rule != nil && p.Now.Sub(p.Raised[source]) >= min(cmp.Or(rule.Idle, plan.DefaultIdle), stallAfter)
+	return p.Plan.Sources[source].Time != nil && !p.isRecent(source, p.Raised[source])
+}
+
+// isRecent reports whether too little time has passed since an event in a source to speak of a stall.
+func (p *Progress) isRecent(source int, at time.Time) bool {
+	return p.Now.Sub(at) < min(p.Plan.Sources[source].Time.IdleTimeout(), stallAfter)
 }
 
 // holders returns the sources that must advance for a source's watermark to reach a time. That is the source itself,
 // unless it is a healthy table and none of its readers has reached the time either.
-func (p *Progress) holders(source int, until int64) []int {
+func (p *Progress) holders(s *suspect, until int64) []int {
 	var readers []int
 	for _, e := range p.Plan.Exchanges {
-		if st := e.OwnState(); st != nil && st.AsOf != nil && slices.Contains(st.AsOf.Table, source) {
+		if st := e.OwnState(); st != nil && st.AsOf != nil && slices.Contains(st.AsOf.Table, s.index) {
 			readers = append(readers, st.AsOf.Readers...)
 		}
 	}
 	hasReached := func(reader int) bool { return p.Times.Marks[reader] >= until }
-	if len(readers) == 0 || slices.ContainsFunc(readers, hasReached) || p.fault(source) != nil {
-		return []int{source}
+	if len(readers) == 0 || slices.ContainsFunc(readers, hasReached) || p.outage(s) != nil {
+		return []int{s.index}
 	}
 	return readers
 }
 
-// fault says why a source can neither advance nor become idle, with a remedy. It returns nil if the source is healthy.
-func (p *Progress) fault(source int) phrase.Phrase {
-	id := p.Plan.Sources[source].ID
-	if i := slices.IndexFunc(p.Unreadable, func(q batch.Partition) bool { return q.Source == id }); i >= 0 {
-		return phrase.Of("%s cannot be read (restore access to it)", p.Plan.NamePartition(p.Unreadable[i]))
+// finding is a Stall before it is spelled.
+type finding struct {
+	cause     Cause
+	partition batch.Partition
+	isFault   bool
+	reason    phrase.Phrase
+	remedy    phrase.Phrase
+}
+
+// stallOf returns nil if time alone will raise the watermark, or if a failure is the cause.
+func (p *Progress) stallOf(s *suspect) *Stall {
+	f := p.find(s)
+	if f == nil {
+		return nil
 	}
-	if p.Times.Holder(id, p.Idle).Topic == "" {
-		return phrase.Plain("it has no partition (check its topics or paths)")
+	effect := phrase.Of("holds back %s", s.states)
+	if len(s.states) == 0 {
+		effect = phrase.Plain("is held back")
+	}
+	speller := p.Plan.Speller()
+	return &Stall{
+		Cause: f.cause, Partition: f.partition, NeedsAttention: f.isFault, Remedy: f.remedy.Spell(speller),
+		Message: speller.Sprintf("%s %s: %s, and %s", phrase.Source(s.Source), effect, p.describeMark(s.index), f.reason),
+	}
+}
+
+// find returns the first cause that applies. The remedy of a later one would not help while it lasts.
+func (p *Progress) find(s *suspect) *finding {
+	if p.IsPaused {
+		return &finding{cause: Paused, reason: phrase.Plain("the pipeline is paused"), remedy: cmdline.Resume.Run()}
+	}
+	if f := p.outage(s); f != nil || slices.Contains(p.Blocked, s.index) {
+		return f
+	}
+	holder := p.readingOf(s, func(r Reading) bool { return r.Partition == s.HeldBy })
+	isBusy := !s.Idle && p.Now.Sub(holder.ArrivedAt) < busyFor
+	name := p.Plan.NamePartition(s.HeldBy)
+	isFrozen := isBusy && holder.ArrivedAt.After(p.Raised[s.index])
+	if isFrozen && holder.IsLate {
+		return oldRecords(s.HeldBy, phrase.Of("%s delivers only old records, which are rejected as late", name))
+	}
+	if f := p.backlog(s, holder); f != nil {
+		return f
+	}
+	hasRecords := p.isRecent(s.index, holder.ArrivedAt)
+	switch {
+	case holder.InTransaction && !hasRecords:
+		return &finding{
+			cause: OpenTransaction, partition: s.HeldBy, isFault: s.isSkewed(),
+			reason: phrase.Of("an open transaction hides the next records of %s", name),
+			remedy: phrase.Plain("its producer must commit or abort it"),
+		}
+	case isBusy && holder.IsLive && s.isSkewed():
+		return oldRecords(s.HeldBy, phrase.Of("%s delivers records that are %s older than those of other partitions",
+			name, plan.Duration(s.HeldBack.Round(time.Second))))
+	case isFrozen && holder.IsLive:
+		return &finding{
+			cause: SameTime, partition: s.HeldBy,
+			reason: phrase.Of("%s delivers records whose event times do not pass %s", name, ShortTime(timeOf(p.Times.PartTime(s.HeldBy)))),
+			remedy: phrase.Plain("if they should have advanced, correct the event times that its producer writes"),
+		}
+	}
+	return p.silence(s)
+}
+
+// readingOf returns the first of a source's partitions that matches, or the zero value.
+func (p *Progress) readingOf(s *suspect, matches func(Reading) bool) Reading {
+	if i := slices.IndexFunc(p.Readings[s.index], matches); i >= 0 {
+		return p.Readings[s.index][i]
+	}
+	return Reading{}
+}
+
+// outage says why a source can neither advance nor become idle. It returns nil if the source is healthy.
+func (p *Progress) outage(s *suspect) *finding {
+	if r := p.readingOf(s, func(r Reading) bool { return r.IsUnreadable }); r.IsUnreadable {
+		return &finding{
+			cause: Unreadable, partition: r.Partition, isFault: true,
+			reason: phrase.Of("%s cannot be read", p.Plan.NamePartition(r.Partition)), remedy: phrase.Plain("restore access to it"),
+		}
+	}
+	if s.HeldBy.Topic == "" {
+		return &finding{
+			cause: NoPartition, isFault: true,
+			reason: phrase.Plain("it has no partition"), remedy: phrase.Plain("check its topics or paths"),
+		}
 	}
 	return nil
 }
 
-// cause says why a source's watermark stands still, with a remedy. It returns nil if time alone will raise it.
-func (p *Progress) cause(source int, s stall) phrase.Phrase {
-	if fault := p.fault(source); fault != nil {
-		return fault
+// oldRecords advises no setting. A busy partition never becomes idle, and a longer lateness does not lower a watermark.
+func oldRecords(holder batch.Partition, reason phrase.Phrase) *finding {
+	return &finding{
+		cause: OldRecords, partition: holder, isFault: true, reason: reason,
+		remedy: phrase.Plain("correct the event times that its producer writes, or let that producer catch up"),
 	}
-	src := p.Plan.Sources[source]
-	if p.Times.AllIdle(p.Plan).Marks[source] >= s.until {
-		return phrase.Of("%s becomes idle only after %s without records (send it a later record, or shorten %s)",
-			p.Plan.NamePartition(p.Times.Holder(src.ID, p.Idle)), plan.Duration(cmp.Or(src.Time.Idle, plan.DefaultIdle)),
-			idleOption)
+}
+
+// backlog returns nil unless the watermark waits for records that the source already has.
+func (p *Progress) backlog(s *suspect, holder Reading) *finding {
+	isLimited := slices.ContainsFunc(p.Times.Held, func(w batch.HeldWatermark) bool { return w.Source == s.Source })
+	if isLimited && !holder.HasBacklog { // any unfinished file holds it
+		holder = p.readingOf(s, func(r Reading) bool { return r.HasBacklog })
 	}
-	isBehind := func(i int) bool { return p.Times.ownMark(p.Plan, i) < s.until }
-	hasReached := func(mark int64) bool { return mark >= s.until }
-	if HoldsJoin(p.Plan, source, isBehind) && slices.ContainsFunc(p.Times.Marks, hasReached) {
-		return phrase.Of("a join waits for it to reach %s (%s)", plan.TimeText(s.until), remedy.SilentSide)
-	}
-	if s.isFuture {
-		return phrase.Of("all that waits is from future rows, which do not raise it (%s)", remedy.FutureStall)
-	}
-	if src.Time.Advances && p.Times.Marks[source] != txstate.NoTime {
+	if !holder.HasBacklog {
 		return nil
 	}
-	need := phrase.Of("the next result needs %s", plan.TimeText(s.until))
+	return &finding{
+		cause: Backlog, partition: holder.Partition,
+		reason: phrase.Of("%s has records that are not processed yet", p.Plan.NamePartition(holder.Partition)),
+		remedy: phrase.Plain("wait until its lag has been worked off"),
+	}
+}
+
+// silence explains a watermark whose partition delivers no event times.
+func (p *Progress) silence(s *suspect) *finding {
+	rule := p.Plan.Sources[s.index].Time
+	isDueOnceIdle := p.Times.AllIdle(p.Plan).Marks[s.index] >= s.until
+	isBehind := func(i int) bool { return p.Times.ownMark(p.Plan, i) < s.until }
+	hasReached := func(mark int64) bool { return mark >= s.until }
+	hasRecords := func(r Reading) bool { return p.isRecent(s.index, r.ArrivedAt) }
+	switch {
+	case isDueOnceIdle && s.Idle: // the next batch raises it
+		return nil
+	case isDueOnceIdle:
+		return p.quietPartition(s)
+	case HoldsJoin(p.Plan, s.index, isBehind) && slices.ContainsFunc(p.Times.Marks, hasReached):
+		return &finding{
+			cause: SilentSide, isFault: s.Idle || s.isSkewed(),
+			reason: phrase.Of("a join waits for it to reach %s", plan.TimeText(s.until)), remedy: remedy.SilentSide,
+		}
+	case s.isFuture:
+		return &finding{
+			cause: FutureRows, isFault: true,
+			reason: phrase.Plain("all that waits is from future rows, which do not raise it"), remedy: remedy.FutureStall,
+		}
+	case s.isSkewed():
+		return p.quietPartition(s)
+	case rule.Advances && p.Times.Marks[s.index] != txstate.NoTime:
+		return nil
+	case slices.ContainsFunc(p.Readings[s.index], hasRecords): // no result is due yet, and other partitions are busy
+		return nil
+	}
+	need := phrase.Of("it is quiet, while the next result needs %s", plan.TimeText(s.until))
 	if s.table != "" {
 		need = phrase.Of("%s from it or from %s", need, phrase.Source(s.table))
 	}
-	return phrase.Of("%s (%s)", need, p.howToAdvance(source))
+	return &finding{cause: QuietSource, reason: need, remedy: p.howToAdvance(s.index)}
 }
+
+func (p *Progress) quietPartition(s *suspect) *finding {
+	return &finding{
+		cause: QuietPartition, partition: s.HeldBy, isFault: s.isSkewed(),
+		reason: phrase.Of("%s delivers no event times, but becomes idle only after %s", p.Plan.NamePartition(s.HeldBy),
+			plan.Duration(p.Plan.Sources[s.index].Time.IdleTimeout())),
+		remedy: phrase.Of("check its producer; if the partition is meant to be quiet, shorten %s", idleOption),
+	}
+}
+
+var idleOption = phrase.Option("time.idle").InSQL("idle").InGo("engine.IdleAfter")
 
 func (p *Progress) describeMark(source int) string {
 	if mark := p.Times.Marks[source]; mark != txstate.NoTime {
@@ -160,36 +357,4 @@ func (p *Progress) howToAdvance(source int) phrase.Phrase {
 	}
 	advance := phrase.Option("time.on_idle", "advance").InSQL("on_idle").InGo("engine.AdvanceWhenIdle")
 	return phrase.Of("send it a later record, or %s", phrase.Set(advance))
-}
-
-// Pins returns a warning for each reader that makes a table keep more than twice its history, or a lookup more than
-// twice its retention.
-func (p *Progress) Pins() (warnings []string) {
-	for _, e := range p.Plan.Exchanges {
-		st := e.OwnState()
-		if st == nil || st.AsOf == nil || st.AsOf.Keep == 0 {
-			continue
-		}
-		table := p.Times.Least(st.AsOf.Table)
-		for _, reader := range st.AsOf.Readers {
-			if p.lags(reader, table, st.AsOf.Keep) {
-				warnings = append(warnings, p.Plan.Speller().Sprintf(
-					"%s pins the history of %s: %s, and that of the table is %s, so old rows are kept beyond %s "+
-						"(let it catch up; if it is quiet, %s)",
-					phrase.Source(p.Plan.Sources[reader].ID), phrase.Name(e.Rows().Schema.Name), p.describeMark(reader),
-					plan.TimeText(table), plan.Duration(st.AsOf.Keep), p.howToAdvance(reader)))
-			}
-		}
-	}
-	return warnings
-}
-
-// lags reports whether a reader's watermark is more than keep behind that of a table.
-func (p *Progress) lags(reader int, table int64, keep time.Duration) bool {
-	mark := p.Times.Marks[reader]
-	if mark == txstate.NoTime {
-		// A history that reaches back before 1970 is meant to keep everything.
-		return p.standsStill(reader) && table > int64(keep)
-	}
-	return time.Unix(0, table).Sub(time.Unix(0, mark)) > keep
 }
