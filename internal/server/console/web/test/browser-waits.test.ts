@@ -3,6 +3,8 @@ import { after, afterEach, before, describe, test } from "node:test";
 import { type Daemon, MARKUP, READER_TOKEN, start } from "./daemon";
 import { cells, click, closeBrowser, open, openBrowser, page, problems, same, shows, signIn } from "./page";
 
+const BALLOTS = ["a", "b", "c", "d"];
+
 const pipeline = `
 SET pipeline = 'shop';
 CREATE TABLE orders (customer text, at timestamptz) WITH (
@@ -12,6 +14,8 @@ CREATE MATERIALIZED VIEW hourly AS
   SELECT window_start, count(*) AS n FROM orders, tumble(at, interval '1 hour') GROUP BY window_start;
 CREATE TABLE clicks (customer text, n bigint) WITH (connector = 'file', paths = 'clicks.jsonl', format = 'json');
 CREATE MATERIALIZED VIEW latest AS SELECT DISTINCT ON (customer) customer, n FROM clicks ORDER BY customer, n DESC;
+CREATE TABLE votes (a text, b text, c text, d text) WITH (connector = 'file', paths = 'votes.jsonl', format = 'json');
+${BALLOTS.map((c) => `CREATE MATERIALIZED VIEW by_${c} AS SELECT ${c}, count(*) AS n FROM votes GROUP BY 1;`).join("\n")}
 `;
 
 const order = (time: string) => `{"customer":"ann","at":"2024-05-01T${time}:00Z"}\n`;
@@ -24,6 +28,7 @@ describe("the explanations of missing and slow results, in Chromium", () => {
     daemon = await start("run shop.sql", {
       "shop.sql": pipeline,
       "clicks.jsonl": "",
+      "votes.jsonl": "",
       "orders-a.jsonl": order("12:10"),
       "orders-b.jsonl": order("09:10"),
       "orders-c.jsonl": order("12:05"),
@@ -43,8 +48,8 @@ describe("the explanations of missing and slow results, in Chromium", () => {
   const waiting = () => cells("Waiting results", "Results of", "What waits", "Waits for", "Next due");
 
   test("the overview names the partition, and what waits for it", async () => {
-    await shows("One partition holds the watermark back");
-    await shows("orders/orders-b.jsonl-0 holds the watermark back by 3h");
+    await shows("orders/orders-b.jsonl-0 holds the watermark back");
+    await shows("if the partition is meant to be quiet, shorten idle");
     assert.equal(await page.getByText("Healthy and keeping up").count(), 0);
     await same(waiting, () => [
       [
@@ -65,6 +70,7 @@ describe("the explanations of missing and slow results, in Chromium", () => {
         ["2024-05-01 12:10:00"],
         ["2024-05-01 09:10:003 h behindholds the watermark"],
         ["2024-05-01 12:05:005 min behind"],
+        ["–"],
       ],
     );
   });
@@ -93,5 +99,43 @@ describe("the explanations of missing and slow results, in Chromium", () => {
     assert.match(text ?? "", /% of the recent rows of .* in view latest .* have customer = "<img src=x/);
     assert.equal(await page.locator("#injected, main img[src=x]").count(), 0, "user data became markup");
     await shows("Healthy and keeping up");
+  });
+
+  test("all hot keys can be shown, also those among three keys", async () => {
+    const votes = Array.from({ length: 4000 }, (_, n) => {
+      const key = n % 100 < 56 ? "hot" : ["warm", "cold"][n % 2]; // the estimate is sampled, so this is above half
+      return JSON.stringify(Object.fromEntries(BALLOTS.map((column) => [column, key])));
+    });
+    await daemon.append("votes.jsonl", `${votes.join("\n")}\n`);
+    await click("button", "Show all 5");
+    for (const column of BALLOTS) await shows(`have ${column} = "hot"`);
+  });
+
+  test("a partition whose old records are rejected is named, with the one remedy that helps", async () => {
+    await daemon.append("orders-b.jsonl", order("12:30"));
+    await daemon.append("orders-c.jsonl", order("12:30"));
+    await same(waiting, () => [
+      [
+        "hourlyGROUP BY",
+        "1 open window",
+        "orders/orders-a.jsonl-0a later record in this partition",
+        "2024-05-01 13:00:0051 min after the watermark",
+      ],
+    ]);
+    await daemon.append("orders-a.jsonl", order("09:10"));
+    await shows("orders/orders-a.jsonl-0 delivers only old records, which are rejected as late");
+    await shows("it delivers old records");
+    const notices = await page.locator(".notice.warn").allTextContents();
+    assert.equal(notices.length, 1);
+    assert.match(notices[0] ?? "", /What to do: Correct the event times that its producer writes/);
+    assert.doesNotMatch(notices[0] ?? "", /idle|later record/);
+    assert.equal(await page.getByText("Healthy and keeping up").count(), 0);
+  });
+
+  test("a paused pipeline is told to resume", async () => {
+    await daemon.post("pause");
+    await shows("it is paused");
+    await page.locator(".notice", { hasText: "Paused after" }).getByText("resume shop.sql").waitFor();
+    assert.equal(await page.getByText(/later record|producer/).count(), 0);
   });
 });

@@ -276,6 +276,11 @@ describe("the console in Chromium", () => {
     await click("button", "Verify");
     await shows("The replay gave the same results");
 
+    await fill("Name", "a b");
+    await click("button", "Create savepoint");
+    await shows('the name "a b" is invalid');
+    assert.match(problems.splice(0).join(), /400/);
+
     await fill("Name", "before-upgrade");
     await click("button", "Create savepoint");
     await same(

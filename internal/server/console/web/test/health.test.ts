@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Sample, Status } from "../src/api/schema";
+import type { Sample, Stall, Status } from "../src/api/schema";
 import { isoTime } from "../src/lib/format";
 import { healthAfter, healthOf, withMaster } from "../src/lib/health";
 
@@ -181,10 +181,20 @@ test("a daemon that no longer answers is described by its last status", () => {
 
 test("a partition that holds the watermark back is reported, also by a worker, unless something is worse", () => {
   const source = { source: "in", lateness_seconds: 0, idle: false, held_back_seconds: 9000 };
-  const event_times = [{ ...source, notice: "in/t-2 holds the watermark back" }];
+  const stall: Stall = {
+    cause: "old_records",
+    partition: { source: "in", topic: "t", partition: 2 },
+    needs_attention: true,
+    message: "source in is held back",
+    remedy: "correct the event times",
+  };
+  const event_times = [{ ...source, stall }];
   const calm = history(() => ({}));
   assert.equal(healthOf({ ...running, event_times: [source] }, calm).label, "Healthy");
-  assert.equal(healthOf({ ...running, event_times }, calm).detail, "in/t-2 holds the watermark back.");
+  const harmless = [{ ...source, stall: { ...stall, needs_attention: false } }];
+  assert.equal(healthOf({ ...running, event_times: harmless }, calm).label, "Healthy");
+  const { title, remedy } = healthOf({ ...running, event_times }, calm);
+  assert.deepEqual([title, remedy], ["in/t-2 holds the watermark back", "correct the event times"]);
   assert.equal(healthOf({ ...running, event_times, paused: true }, calm).label, "Pausing");
 
   const cluster = {

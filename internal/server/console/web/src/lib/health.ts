@@ -1,5 +1,5 @@
-import type { Cluster, InputRecord, Phases, Sample, Status } from "../api/schema";
-import { duration, epochSeconds, integer, percent, plural, rate, sentence, sum } from "./format";
+import type { Cluster, InputRecord, Phases, Sample, Stall, Status } from "../api/schema";
+import { duration, epochSeconds, integer, partitionName, percent, plural, rate, sentence, sum } from "./format";
 
 export const PHASES = ["plan", "read", "process", "commit"] as const;
 
@@ -18,6 +18,8 @@ export interface Health {
   footnote?: string;
   /** The view that shows more. */
   see?: "pipeline" | "offsets";
+  /** The stall that it describes. */
+  stall?: Stall;
 }
 
 /** A lag of less than this much work counts as keeping up. */
@@ -86,6 +88,7 @@ export function healthOf(status: Status, samples: Sample[]): Health {
       label: done ? "Paused" : "Pausing",
       title: done ? `Paused after txid ${status.committed_txid}` : "Pausing once the batches in flight have committed",
       detail: "No batch begins until the pipeline is resumed or restarted.",
+      remedy: stallsOf(status)[0]?.remedy,
     };
   }
   const waiting = (status.cluster && slotsMissing(status.cluster)) ?? slowBatch(status);
@@ -101,7 +104,10 @@ export function healthOf(status: Status, samples: Sample[]): Health {
     return impairedViews(status) ?? { tone: "ok", label: "Healthy", title: "All slots are ready", detail };
   }
   const own = loading(status) ?? stall(status, samples) ?? impairedViews(status) ?? pace(samples);
-  return own.tone === "ok" ? (lateViews(status) ?? heldBack(status) ?? own) : own;
+  const held = heldBack(status);
+  // Catching up does not end a stall that needs attention.
+  if (own.tone === "info") return held ?? own;
+  return own.tone === "ok" ? (lateViews(status) ?? held ?? own) : own;
 }
 
 /** What is known about a daemon that no longer answers. `ended` says that `last` is the status with which it closed. */
@@ -177,24 +183,25 @@ function lateViews(status: Status): Health | undefined {
   return warningOf(late, "Not current", `${plural(late.length, "view")} may differ from the sources`);
 }
 
-function heldBack({ event_times: sources = [] }: Status): Health | undefined {
-  const notices = sources.flatMap((source) => source.notice ?? []);
-  if (notices.length === 0) return undefined;
-  // A notice begins with the name of a partition, which must keep its case.
-  const lines = notices.slice(0, MAX_REASONS).map((notice) => `${notice}.`);
-  if (notices.length > MAX_REASONS) lines.push(`And ${integer(notices.length - MAX_REASONS)} more.`);
+export const stallsOf = ({ event_times = [] }: Status): Stall[] => event_times.flatMap((source) => source.stall ?? []);
+
+/** The daemon decides the cause, and whether it needs attention. */
+export function healthOfStall(stall: Stall): Health {
+  const { partition, needs_attention, message, remedy } = stall;
   return {
-    tone: "warn",
+    tone: needs_attention ? "warn" : "info",
     label: "Held back",
-    title:
-      notices.length === 1
-        ? "One partition holds the watermark back"
-        : `${plural(notices.length, "partition")} hold watermarks back`,
-    detail: lines.join("\n"),
-    remedy:
-      "check the partition's producer and its clock. Results in event time wait until it catches up or becomes idle",
+    title: partition ? `${partitionName(partition)} holds the watermark back` : "Results wait for the watermark",
+    detail: sentence(message),
+    remedy,
     see: "offsets",
+    stall,
   };
+}
+
+function heldBack(status: Status): Health | undefined {
+  const fault = stallsOf(status).find((stall) => stall.needs_attention);
+  return fault && healthOfStall(fault);
 }
 
 function failedViews({ failed_views: views = [] }: Status): Health | undefined {

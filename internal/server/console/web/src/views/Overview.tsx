@@ -14,7 +14,7 @@ import {
   sentence,
   sum,
 } from "../lib/format";
-import { type Health, PHASES, totalSeconds } from "../lib/health";
+import { type Health, healthOf, healthOfStall, PHASES, stallsOf, totalSeconds } from "../lib/health";
 import { href } from "../lib/route";
 import { hasNoData } from "../lib/standby";
 import { useStore } from "../lib/store";
@@ -66,6 +66,7 @@ export function Overview({ status }: ViewProps) {
   const charts = useMemo(() => <Charts samples={samples.slice(-Number(span))} />, [samples, span]);
   return (
     <>
+      <Stalls status={status} samples={samples} />
       <Problems status={status} />
       <Page title="Overview" actions={<Segments label="Time span" value={span} options={SPANS} onChange={setSpan} />}>
         <Figures status={status} samples={samples} memoryLimit={memoryLimit} />
@@ -79,6 +80,19 @@ export function Overview({ status }: ViewProps) {
         </div>
         <Sessions status={status} />
       </Page>
+    </>
+  );
+}
+
+/** The stalled watermarks that the notice about health, which is above them, does not explain. */
+function Stalls({ status, samples }: { status: Status; samples: Sample[] }) {
+  const shown = healthOf(status, samples).stall;
+  const others = stallsOf(status).filter((stall) => stall !== shown && stall.cause !== "paused");
+  return (
+    <>
+      {others.map((stall) => (
+        <HealthNotice key={stall.message} health={healthOfStall(stall)} />
+      ))}
     </>
   );
 }

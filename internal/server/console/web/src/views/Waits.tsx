@@ -1,6 +1,6 @@
 import { useQuery } from "../api/hooks";
 import { api } from "../api/routes";
-import type { Status, Wait } from "../api/schema";
+import type { Stall, Status, Wait } from "../api/schema";
 import { dateTime, duration, epochSeconds, NONE, partitionName, plural, sentence } from "../lib/format";
 import { Card } from "../ui/layout";
 import { Table } from "../ui/Table";
@@ -16,6 +16,7 @@ export function Waits({ status }: { status: Status }) {
     return <Card title="Waiting results" note={`They are not known. ${sentence(error.message)}`} />;
   }
   if (!data || data.waits.length === 0) return null;
+  const stallOf = (wait: Wait) => status.event_times?.find(({ source }) => source === wait.source)?.stall;
   return (
     <Card title="Waiting results" note={`As of txid ${data.txid}. Times are in UTC.`}>
       <Table
@@ -25,7 +26,7 @@ export function Waits({ status }: { status: Status }) {
         columns={[
           { name: "Results of", kind: "text", cell: (w) => <Lines first={namesOf(w)} second={w.step} /> },
           { name: "What waits", cell: itemsOf },
-          { name: "Waits for", kind: "text", cell: (w) => <Awaited wait={w} /> },
+          { name: "Waits for", kind: "text", cell: (w) => <Awaited wait={w} stall={stallOf(w)} /> },
           { name: "Next due", kind: "number", cell: (w) => <Due wait={w} /> },
           { name: "Watermark", kind: "number", cell: watermarkOf },
         ]}
@@ -55,10 +56,21 @@ function itemsOf({ item, count, partial, waits_for }: Wait): string {
   return count > 0 ? `at least ${plural(count, item)}` : `possibly ${item}s`;
 }
 
-function Awaited({ wait: { waits_for, source, held_by, error } }: { wait: Wait }) {
+/** The causes for which a later record is not what is missing. */
+const obstacles: Partial<Record<Stall["cause"], string>> = {
+  unreadable: "it cannot be read",
+  old_records: "it delivers old records",
+  backlog: "it has unprocessed records",
+  open_transaction: "it has an open transaction",
+};
+
+function Awaited({ wait: { waits_for, source, held_by, error }, stall }: { wait: Wait; stall?: Stall }) {
   if (error) return <Lines first="not known" second={error} />;
   switch (waits_for) {
     case "watermark":
+      if (stall?.partition && obstacles[stall.cause]) {
+        return <Lines first={partitionName(stall.partition)} second={obstacles[stall.cause]} />;
+      }
       if (held_by) return <Lines first={partitionName(held_by)} second="a later record in this partition" />;
       return <Lines first={source ?? "the watermark"} second={source && "it has no partition yet"} />;
     case "record":
@@ -69,6 +81,8 @@ function Awaited({ wait: { waits_for, source, held_by, error } }: { wait: Wait }
       return <Lines first="a matching row" second="the join does not wait for the watermark" />;
     case "batch":
       return <Lines first="the next batch" />;
+    case "resume":
+      return <Lines first="the pipeline" second="it is paused" />;
   }
 }
 
