@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/base64"
 	"errors"
+	"fmt"
 	"math"
 	"net/url"
 	"strconv"
@@ -33,11 +34,17 @@ type Auditor interface {
 }
 
 // PartitionFilter selects partitions. An empty name and a negative number match everything.
-type PartitionFilter batch.Partition
+type PartitionFilter struct {
+	Source, Topic string
+	Number        int32
+	// Name is a partition as it is printed: TOPIC-NUMBER or SOURCE/TOPIC-NUMBER.
+	Name string
+}
 
 // Matches reports whether f selects p.
 func (f PartitionFilter) Matches(p batch.Partition) bool {
-	return (f.Source == "" || f.Source == p.Source) && (f.Topic == "" || f.Topic == p.Topic) &&
+	isNamed := f.Name == "" || f.Name == p.String() || f.Name == fmt.Sprintf("%s-%d", p.Topic, p.Number)
+	return isNamed && (f.Source == "" || f.Source == p.Source) && (f.Topic == "" || f.Topic == p.Topic) &&
 		(f.Number < 0 || f.Number == p.Number)
 }
 
@@ -192,8 +199,13 @@ type DeadLetters struct {
 }
 
 func (p *params) partitions() PartitionFilter {
-	number := int32(p.number("partition", -1, 0, math.MaxInt32))
-	return PartitionFilter{Source: p.Get("source"), Topic: p.Get("topic"), Number: number}
+	f := PartitionFilter{Source: p.Get("source"), Topic: p.Get("topic"), Number: -1}
+	if text := p.Get("partition"); strings.LastIndexByte(text, '-') > 0 {
+		f.Name = text
+	} else {
+		f.Number = int32(p.number("partition", -1, 0, math.MaxInt32))
+	}
+	return f
 }
 
 func (p *params) offset() int64 { return p.number("offset", 0, 0, math.MaxInt64) }

@@ -94,10 +94,16 @@ func lastMoment(text string, at time.Time) time.Time {
 	return at.Add(time.Second - 1)
 }
 
+// selects reports whether a range is of the partition that --offset names.
+func (f *ledgerFilter) selects(r *server.LedgerRange) bool {
+	named := server.PartitionFilter{Name: fmt.Sprintf("%s-%d", f.topic, f.partition), Number: -1}
+	return r.Partition == f.partition && named.Matches(batch.Partition{Source: r.Source, Topic: r.Topic, Number: r.Partition})
+}
+
 // Takes reports whether an entry matches.
 func (f *ledgerFilter) Takes(e *server.LedgerEntry) bool {
 	for i := range e.Ranges {
-		if r := &e.Ranges[i]; f.topic != "" && r.Topic == f.topic && r.Partition == f.partition {
+		if r := &e.Ranges[i]; f.topic != "" && f.selects(r) {
 			if !f.read {
 				f.read, f.from = true, r.Start
 			}
@@ -112,7 +118,7 @@ func (f *ledgerFilter) Takes(e *server.LedgerEntry) bool {
 	}
 	for i := range e.Ranges {
 		r := &e.Ranges[i]
-		if r.Topic != f.topic || r.Partition != f.partition || f.at < r.Start || r.End <= f.at {
+		if !f.selects(r) || f.at < r.Start || r.End <= f.at {
 			continue
 		}
 		if entryKind(e) == "batch" {

@@ -76,7 +76,8 @@ function Find() {
       (r) =>
         r.source === (source || r.source) &&
         r.topic === (topic || r.topic) &&
-        r.partition === Number(partition || r.partition),
+        (!partition ||
+          [`${r.partition}`, `${r.topic}-${r.partition}`, `${r.source}/${r.topic}-${r.partition}`].includes(partition)),
     );
     location.hash = range ? recordsHref(txid, range, Number(offset)) : href(["ledger", txid]);
   }
@@ -88,7 +89,7 @@ function Find() {
           <>
             <Field label="Source" name="source" placeholder="any" />
             <Field label="Topic or file" name="topic" placeholder="any" />
-            <Field label="Partition" name="partition" placeholder="any" whole />
+            <Field label="Partition" name="partition" placeholder="any, a number or a name" />
             <Field label="Offset" name="offset" whole required />
           </>
         )}
