@@ -35,6 +35,7 @@ type Selection struct {
 	// Prefix, From (inclusive) and To (exclusive) apply to the key column after Keys.
 	Prefix, From, To string
 	Match            []string // COLUMN=TEXT for key columns
+	StartsWith       []string // COLUMN=TEXT for key columns that are shown with TEXT at their start
 	Contains         string   // in some key column, ignoring case
 	Windows          int      // only the newest windows
 	Cursor, Until    RowID    // Cursor <= id < Until
@@ -123,8 +124,9 @@ type Changes struct {
 func (p *params) selection() Selection {
 	return Selection{
 		State: p.text("name"), Keys: p.Values["key"], Prefix: p.Get("prefix"), From: p.Get("from"), To: p.Get("to"),
-		Match: p.Values["match"], Contains: p.Get("contains"), Windows: int(p.number("windows", 0, 1, MaxLimit)),
-		Cursor: p.id("cursor"), Until: p.id("until"), Text: p.wantsText(),
+		Match: p.Values["match"], StartsWith: p.Values["starts_with"], Contains: p.Get("contains"),
+		Windows: int(p.number("windows", 0, 1, MaxLimit)),
+		Cursor:  p.id("cursor"), Until: p.id("until"), Text: p.wantsText(),
 	}
 }
 
@@ -146,11 +148,7 @@ func (s *Server) download(b Browser, w http.ResponseWriter, r *http.Request) {
 	var response *stream
 	encode := func(out *stream) rowEncoder {
 		response = out
-		a := &attachment{rowEncoder: &csvRows{stream: out}, header: w.Header(), state: sel.State, format: format}
-		if format == "json" {
-			a.rowEncoder = &jsonRows{stream: out}
-		}
-		return a
+		return newAttachment(out, sel.State, format)
 	}
 	s.streamRows(w, r, encode, func(ctx context.Context, rows RowWriter) error {
 		// Take a download slot now. With a filter, the request could otherwise scan the whole state without one,
@@ -167,6 +165,14 @@ type attachment struct {
 	rowEncoder
 	header        http.Header
 	state, format string
+}
+
+func newAttachment(out *stream, state, format string) *attachment {
+	a := &attachment{rowEncoder: &csvRows{stream: out}, header: out.w.Header(), state: state, format: format}
+	if format == "json" {
+		a.rowEncoder = &jsonRows{stream: out}
+	}
+	return a
 }
 
 func (a *attachment) Begin(txid batch.Txid, columns []state.Column) error {

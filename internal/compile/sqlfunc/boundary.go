@@ -45,21 +45,38 @@ func InputValue(v value.Value, t Type) (value.Value, error) {
 // Output returns a value in the form for states and sinks. Written as JSON, that is what to_json gives, except that
 // timestamps end in Z and a numeric is a string without trailing zeros.
 func Output(v Value) *scalar.Expr {
-	t := v.Type.Column()
-	kind := &t.Kind
-	if v.Type.Array {
-		kind = &t.Elem
+	column, converts := outputColumn(v.Type)
+	if !converts {
+		return v.X
 	}
-	switch v.Type.Elem() {
+	return output.call(v.Type.Encode(), column, []*scalar.Expr{v.X})
+}
+
+// OutputValue is Output for one value that is not null.
+func OutputValue(v value.Value, t Type) value.Value {
+	if _, converts := outputColumn(t); converts {
+		v, _ = exportValue(v, t) // the text of a real is always a valid double
+	}
+	return v
+}
+
+// outputColumn returns the type of the column that Output returns, and whether Output has to convert the values.
+func outputColumn(t Type) (column vec.Type, converts bool) {
+	column = t.Column()
+	kind := &column.Kind
+	if t.Array {
+		kind = &column.Elem
+	}
+	switch t.Elem() {
 	case Date, Interval, Bytea:
 		*kind = vec.String
 	case JSONB, JSON:
 		*kind = vec.Any
 	case Float4:
 	default:
-		return v.X
+		return column, false
 	}
-	return output.call(v.Type.Encode(), t, []*scalar.Expr{v.X})
+	return column, true
 }
 
 var (

@@ -39,9 +39,6 @@ func (v Value) infer(t Type) {
 	}
 }
 
-// OutputValue is Output for a date or a bytea that is not null.
-func OutputValue(v value.Value, t Type) value.Value { return value.StringOf(textOf(v, t)) }
-
 // KeyValue is Key for a value that is not null, of a type that is not IsKey.
 func KeyValue(v value.Value, t Type) value.Value {
 	if t.Is(Char) {

@@ -14,14 +14,15 @@ import (
 // texts spells rows with the encoders of PostgreSQL's protocol, so that they look the same as in psql.
 type texts struct {
 	types    []sqlfunc.Type
+	codec    pgvalue.Codec
 	encoders []pgvalue.Encoder
 	buf      []byte
 }
 
 func newTexts(types []sqlfunc.Type, locale sqlfunc.Locale) *texts {
-	t, codec := &texts{types: types}, pgvalue.Codec{Zone: locale.Location()}
+	t := &texts{types: types, codec: pgvalue.Codec{Zone: locale.Location()}}
 	for _, typ := range types {
-		t.encoders = append(t.encoders, codec.Encoder(typ, false))
+		t.encoders = append(t.encoders, t.codec.Encoder(typ, false))
 	}
 	return t
 }
@@ -48,26 +49,33 @@ func (t *texts) textOf(column int, v value.Value) value.Value {
 }
 
 // storedTexts is the query.Texts of a table or a view.
-type storedTexts struct{ *texts }
+type storedTexts struct {
+	*texts
+	// asInput marks the columns of a table's primary key that hold sqlfunc.Input. Other keys hold sqlfunc.Output.
+	asInput []bool
+}
 
 // NewTexts returns the query.Texts of a table that has SQL types.
 func NewTexts(t *query.Table) query.Texts {
-	declared := relationOf(t).Columns
+	relation := relationOf(t)
+	declared := relation.Columns
 	var types []sqlfunc.Type
+	var asInput []bool
 	for _, c := range query.Columns(t.Schema) {
 		typ := sqltype.OfColumn(storedType(c)) // a table with duplicate rows has a key that is not declared
 		if i := slices.IndexFunc(declared, func(d sqlquery.Column) bool { return d.Name == c.Name }); i >= 0 {
 			typ = declared[i].Type
 		}
 		types = append(types, typ)
+		asInput = append(asInput, slices.Contains(relation.Key, c.Name) && storedType(c) == typ.Column())
 	}
-	return storedTexts{newTexts(types, sqlfunc.Locale{Zone: t.TimeZone()})}
+	return storedTexts{newTexts(types, sqlfunc.Locale{Zone: t.TimeZone()}), asInput}
 }
 
 // TextOf implements query.TextOf.
 func TextOf(v value.Value, t sqlfunc.Type, zone string) string {
 	row := []value.Value{v}
-	storedTexts{newTexts([]sqlfunc.Type{t}, sqlfunc.Locale{Zone: zone})}.Convert(row)
+	storedTexts{texts: newTexts([]sqlfunc.Type{t}, sqlfunc.Locale{Zone: zone})}.Convert(row)
 	return row[0].Str()
 }
 
@@ -89,7 +97,19 @@ func (t storedTexts) Convert(row []value.Value) {
 	}
 }
 
-// Parse implements query.Texts.
-func (t storedTexts) Parse(column int, text string) (value.Value, error) {
-	return sqlfunc.ParseText(text, t.types[column])
+// Parse implements query.Texts. A time without an offset is in the pipeline's zone. An array may also be JSON.
+func (t storedTexts) Parse(column int, text string) (v value.Value, err error) {
+	typ := t.types[column]
+	if typ.Kind != sqlfunc.Char.Kind { // a char is stored with its padding, but nothing may be rounded or cut to fit
+		typ = typ.Plain()
+	}
+	if list, notJSON := query.FromJSON("list", []byte(text)); typ.Array && notJSON == nil && !list.IsNull() {
+		v, err = sqlfunc.InputValue(list, typ)
+	} else {
+		v, err = t.codec.Parse(text, typ)
+	}
+	if err != nil || t.asInput[column] {
+		return v, err
+	}
+	return sqlfunc.OutputValue(v, typ), nil
 }

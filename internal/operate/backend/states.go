@@ -100,23 +100,9 @@ func (b *Backend) withView(ctx context.Context, find finder, sel server.Selectio
 	if sel.Text {
 		v.texts = v.table.Texts()
 	}
-	if v.Selection, err = query.Select(v.schema, v.table.Keys(sel.Keys)); err != nil {
+	if v.Selection, err = selectKeys(ctx, v.table, sel); err != nil {
 		return err
 	}
-	if err := v.Range(sel.Prefix, sel.From, sel.To); err != nil {
-		return err
-	}
-	for _, condition := range sel.Match {
-		if err := v.Match(condition); err != nil {
-			return err
-		}
-	}
-	if sel.Windows > 0 {
-		if err := v.NewestWindows(ctx, v.table.Snapshot(), sel.Windows); err != nil {
-			return err
-		}
-	}
-	v.Containing(sel.Contains)
 	if v.table.Stream != nil { // its rows need not be in key order
 		if sel.Until != nil {
 			return forClient(cmdline.UsageErrorf("until does not apply to %s, whose ids need not ascend", phrase.Stream(sel.State)))
@@ -125,6 +111,34 @@ func (b *Backend) withView(ctx context.Context, find finder, sel server.Selectio
 	}
 	v.Between(sel.Cursor, sel.Until)
 	return f(v)
+}
+
+// selectKeys returns the keys of a table that meet the conditions of sel, apart from its cursors.
+func selectKeys(ctx context.Context, t *query.Table, sel server.Selection) (*query.Selection, error) {
+	keys, err := t.Select(sel.Keys)
+	if err != nil {
+		return nil, err
+	}
+	if err := keys.Range(sel.Prefix, sel.From, sel.To); err != nil {
+		return nil, err
+	}
+	for _, condition := range sel.Match {
+		if err := keys.Match(condition); err != nil {
+			return nil, err
+		}
+	}
+	for _, condition := range sel.StartsWith {
+		if err := keys.StartingWith(condition); err != nil {
+			return nil, err
+		}
+	}
+	if sel.Windows > 0 {
+		if err := keys.NewestWindows(ctx, t.Snapshot(), sel.Windows); err != nil {
+			return nil, err
+		}
+	}
+	keys.Containing(sel.Contains)
+	return keys, nil
 }
 
 // withRows is withView for a request that reads the current rows, and so may refuse stale ones.

@@ -46,7 +46,6 @@ func (h *history) explain(
 		return x, server.NotFound(err)
 	}
 	schema, rows := table.Schema, rowCells{schema: table.Schema}
-	q.Keys = table.Keys(q.Keys)
 	if q.Text {
 		rows.texts = table.Texts()
 	}
@@ -56,7 +55,7 @@ func (h *history) explain(
 	if err := answers.CheckRowsReadable(ctx, snap, schema.Name); err != nil {
 		return x, err
 	}
-	key, current, err := findRow(ctx, snap, schema, q)
+	key, current, err := findRow(ctx, snap, table, q)
 	if err != nil {
 		return x, err
 	}
@@ -132,11 +131,12 @@ func (h *history) explain(
 	return x, nil
 }
 
-// findRow returns the encoded key that q selects, and its value or nil. In a column of type any, a text can stand for
-// several values; the one that has a row is preferred.
+// findRow returns the encoded key that q selects, and its value or nil. A text can stand for several values; the one that
+// has a row is preferred.
 func findRow(
-	ctx context.Context, snap *pebblestate.Snapshot, s state.Schema, q server.ExplainQuery,
+	ctx context.Context, snap *pebblestate.Snapshot, table *query.Table, q server.ExplainQuery,
 ) (key, value []byte, err error) {
+	s := table.Schema
 	keys := [][]byte{q.ID}
 	switch {
 	case len(q.ID) > 0 && len(q.Keys) > 0:
@@ -149,7 +149,7 @@ func findRow(
 		}
 		return nil, nil, cmdline.UsageErrorf("pass one value for each key column of %s: %s", phrase.State(s.Name), strings.Join(names, ", "))
 	default:
-		if keys, err = query.Prefixes(s, q.Keys); err != nil {
+		if keys, err = table.Keys(q.Keys); err != nil {
 			return nil, nil, err
 		}
 	}

@@ -64,7 +64,7 @@ func QueryAsOf(ctx context.Context, t *Target, at Moment, name string, keys []st
 					return err
 				}
 			}
-			if _, err := query.Prefixes(table.Schema, table.Keys(keys)); err != nil {
+			if _, err := table.Keys(keys); err != nil {
 				return err
 			}
 			return w.Begin(then.Txid(), query.Columns(table.Schema))

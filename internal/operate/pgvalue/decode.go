@@ -51,17 +51,18 @@ func (c Codec) fromText(data []byte, t sqlfunc.Type) (value.Value, error) {
 	if err := checkText(text); err != nil {
 		return value.Value{}, err
 	}
-	return c.parse(text, t)
+	return c.Parse(text, t)
 }
 
-func (c Codec) parse(text string, t sqlfunc.Type) (value.Value, error) {
+// Parse reads the text of a value that is not null.
+func (c Codec) Parse(text string, t sqlfunc.Type) (value.Value, error) {
 	switch {
 	case t.Array:
 		elements, err := pgtext.ParseArray(text)
 		list := make([]value.Value, len(elements))
 		for i, e := range elements {
 			if e != nil && err == nil {
-				list[i], err = c.parse(*e, t.Elem())
+				list[i], err = c.Parse(*e, t.Elem())
 			}
 		}
 		return value.ListOf(list), err
@@ -114,7 +115,7 @@ func (c Codec) fromBinary(data []byte, t sqlfunc.Type) (value.Value, error) {
 	case sqlfunc.Bytea:
 		return value.BytesOf(slices.Clone(data)), nil
 	case sqlfunc.UUID:
-		return c.parse(hex.EncodeToString(data), t)
+		return c.Parse(hex.EncodeToString(data), t)
 	case sqlfunc.Date:
 		return timeFrom(int4(data), math.MaxInt32, pgtext.Day)
 	case sqlfunc.Timestamp, sqlfunc.Timestamptz:

@@ -15,7 +15,7 @@ import (
 var undeclared = state.Schema{Name: "s", Key: []state.Column{{Name: "u", Type: "any"}, {Name: "v", Type: "any"}}}
 
 func finds(t interface{ Fatalf(string, ...any) }, text string, v value.Value) bool {
-	prefixes, err := Prefixes(undeclared, []string{text})
+	prefixes, err := (&Table{Schema: undeclared}).prefixes([]string{text})
 	if err != nil {
 		t.Fatalf("%q: %v", text, err)
 	}
@@ -61,7 +61,8 @@ func TestPrefixesOfUndeclared(t *testing.T) {
 		{`"\"1\""`, []value.Value{value.StringOf(`"1"`)}, nil},
 		{"2.0", []value.Value{two, value.IntOf(2), value.StringOf("2.0")}, []value.Value{value.StringOf("2")}},
 		{"null", []value.Value{value.NullValue(), value.StringOf("null")}, nil},
-		{"", []value.Value{value.StringOf("")}, []value.Value{value.NullValue()}},
+		{"", []value.Value{value.StringOf(""), value.NullValue()}, nil}, // CSV shows nothing for a null
+		{`""`, []value.Value{value.StringOf("")}, []value.Value{value.NullValue()}},
 		{"[1]", []value.Value{list, value.JSONOf("[1]"), value.StringOf("[1]")}, nil},
 		{`{"a":1}`, []value.Value{value.JSONOf(`{"a":1}`), value.StringOf(`{"a":1}`)}, nil},
 		{"18446744073709551615", []value.Value{value.UintOf(1<<64 - 1)}, nil},
@@ -78,15 +79,31 @@ func TestPrefixesOfUndeclared(t *testing.T) {
 		}
 	}
 	// All pairs, in the order of keys, each once.
-	prefixes, err := Prefixes(undeclared, []string{"true", "true"})
+	prefixes, err := (&Table{Schema: undeclared}).prefixes([]string{"true", "true"})
 	if err != nil || len(prefixes) != 9 || !slices.IsSortedFunc(prefixes, bytes.Compare) { // a bool, a string, and base64
 		t.Errorf("%d prefixes: %x, %v", len(prefixes), prefixes, err)
 	}
 	wide := state.Schema{Name: "s", Key: []state.Column{{Name: "u", Type: "int"}}}
-	if p, err := Prefixes(wide, []string{"18446744073709551615"}); err != nil || !bytes.Equal(p[0], value.AppendKey(nil, value.UintOf(1<<64-1))) {
+	if p, err := (&Table{Schema: wide}).prefixes([]string{"18446744073709551615"}); err != nil || !bytes.Equal(p[0], value.AppendKey(nil, value.UintOf(1<<64-1))) {
 		t.Errorf("an integer beyond int64: %x, %v", p, err)
 	}
-	if _, err := Prefixes(undeclared, []string{"1", "2", "3"}); err == nil || !strings.Contains(err.Error(), "3 key values for state s, whose key has 2 columns") {
+	if _, err := (&Table{Schema: undeclared}).prefixes([]string{"1", "2", "3"}); err == nil || !strings.Contains(err.Error(), "3 key values for state s, whose key has 2 columns") {
 		t.Errorf("%v", err)
+	}
+}
+
+// JSON shows the times, decimals and bytes in a list as strings, and its whole floats as integers.
+func TestAListIsFoundByItsJSON(t *testing.T) {
+	table := &Table{Schema: state.Schema{Name: "s", Key: []state.Column{{Name: "l", Type: "list"}}}}
+	for typ, draw := range drawn {
+		t.Run(typ, func(t *testing.T) {
+			rapid.Check(t, func(rt *rapid.T) {
+				list := value.ListOf([]value.Value{draw(rt), value.NullValue(), draw(rt)})
+				text := string(value.AppendJSON(nil, list))
+				if keys, err := table.Keys([]string{text}); err != nil || !containsKey(keys, value.AppendKey(nil, list)) {
+					rt.Fatalf("%s is not found: %v", text, err)
+				}
+			})
+		})
 	}
 }

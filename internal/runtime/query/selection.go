@@ -16,18 +16,24 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/pebblestate"
-	"github.com/tridentd/tridentd/state"
 )
 
 // Selection is a set of keys of one state: ranges that a scan seeks to, and conditions that it tests on each key. Its
-// methods narrow it.
+// methods narrow it. It is for one goroutine at a time.
 type Selection struct {
-	schema   state.Schema
-	leading  int     // how many key columns the spans' prefixes hold
-	spans    []span  // in key order, disjoint
-	matches  []match // all must hold
+	keyReader
+	leading int     // how many key columns the spans' prefixes hold
+	spans   []span  // in key order, disjoint
+	matches []match // all must hold
+	// starts and contains test the text that is shown for a key.
+	starts   []start // all must hold
 	contains string  // in lower case
+	// named has the values that contains spells in another way than they are shown. One of them is enough.
+	named []match
 }
+
+// Name returns the name of the state.
+func (s *Selection) Name() string { return s.schema.Name }
 
 // Span holds the encoded keys with From <= key < To. A nil To is no bound.
 type Span struct{ From, To []byte }
@@ -44,10 +50,16 @@ type match struct {
 	values [][]byte
 }
 
+// start requires the text of a key column to begin with a prefix.
+type start struct {
+	column int
+	prefix string
+}
+
 // Select returns the keys whose leading columns equal keys.
-func Select(s state.Schema, keys []string) (*Selection, error) {
-	prefixes, err := Prefixes(s, keys)
-	sel := &Selection{schema: s, leading: len(keys)}
+func (t *Table) Select(keys []string) (*Selection, error) {
+	prefixes, err := t.prefixes(keys)
+	sel := &Selection{keyReader: t.keyReader(), leading: len(keys)}
 	for _, p := range prefixes {
 		sel.spans = append(sel.spans, span{Span{p, enc.PrefixEnd(p)}, p})
 	}
@@ -94,7 +106,7 @@ func (s *Selection) Range(prefix, from, to string) error {
 		if text == "" {
 			continue
 		}
-		v, err := parseBound(column.Type, text)
+		v, err := s.bound(s.leading, text)
 		if err != nil {
 			return s.errorf("key column %s: %w", column.Name, err)
 		}
@@ -116,43 +128,58 @@ func (s *Selection) Range(prefix, from, to string) error {
 	return nil
 }
 
-// parseBound reads one value. In a column of type any, that is a JSON value or else a string.
-func parseBound(typ, text string) (value.Value, error) {
-	if typ != "any" {
-		return parseAs(typ, text)
-	}
-	if v, err := FromJSON(typ, []byte(text)); err == nil {
-		return value.Canonical(v), nil
-	}
-	return value.StringOf(text), nil
-}
-
 // Match keeps the keys that meet a condition COLUMN=TEXT.
 func (s *Selection) Match(condition string) error {
-	var name, text string
-	m := match{column: -1}
-	for i, c := range s.schema.Key { // the longest name that fits, because a name may contain an equals sign
-		if rest, ok := strings.CutPrefix(condition, c.Name+"="); ok && (m.column < 0 || len(c.Name) > len(name)) {
-			name, text = c.Name, rest
-			m.column = i
-		}
-	}
-	if m.column < 0 {
-		return s.errorf("%q is not COLUMN=TEXT for a key column", condition)
-	}
-	values, err := parse(s.schema.Key[m.column].Type, text)
+	column, text, err := s.cutCondition(condition)
 	if err != nil {
-		return s.errorf("key column %s: %w", name, err)
+		return err
 	}
-	for _, v := range values {
-		m.values = append(m.values, value.AppendKey(nil, v))
+	values, err := s.meanings(column, text)
+	if err != nil {
+		return s.errorf("key column %s: %w", s.schema.Key[column].Name, err)
 	}
-	s.matches = append(s.matches, m)
+	s.matches = append(s.matches, match{column, encodeEach(values)})
 	return nil
 }
 
-// Containing keeps the keys of which some column contains text, ignoring case.
-func (s *Selection) Containing(text string) { s.contains = strings.ToLower(text) }
+// StartingWith takes a condition COLUMN=TEXT, and keeps the keys in which that column is shown with TEXT at its start.
+func (s *Selection) StartingWith(condition string) error {
+	column, prefix, err := s.cutCondition(condition)
+	if err == nil {
+		s.starts = append(s.starts, start{column, prefix})
+	}
+	return err
+}
+
+// cutCondition splits COLUMN=TEXT at the longest name that fits, because a name may contain an equals sign.
+func (s *Selection) cutCondition(condition string) (column int, text string, _ error) {
+	column = -1
+	for i, c := range s.schema.Key {
+		if rest, ok := strings.CutPrefix(condition, c.Name+"="); ok && (column < 0 || len(rest) < len(text)) {
+			column, text = i, rest
+		}
+	}
+	if column < 0 {
+		return 0, "", s.errorf("%q is not COLUMN=TEXT for a key column", condition)
+	}
+	return column, text, nil
+}
+
+// Containing keeps the keys of which some column contains text as it is shown, ignoring case. A decimal, a time or a
+// null is also found by any other spelling of its whole value.
+func (s *Selection) Containing(text string) {
+	if text == "" {
+		return
+	}
+	s.contains = strings.ToLower(text)
+	for column := range s.schema.Key {
+		values, _ := s.meanings(column, text) // the text need not fit every column
+		values = slices.DeleteFunc(values, func(v value.Value) bool {
+			return !v.IsNull() && v.Kind() != value.Decimal && v.Kind() != value.Time
+		})
+		s.named = append(s.named, match{column, encodeEach(values)})
+	}
+}
 
 // NewestWindows keeps the n newest windows as of a snapshot, and any windows that start later.
 func (s *Selection) NewestWindows(ctx context.Context, snap *pebblestate.Snapshot, n int) error {
@@ -215,23 +242,35 @@ func (s *Selection) Has(key []byte) bool {
 	}) {
 		return false
 	}
-	found := s.contains == ""
-	if found && len(s.matches) == 0 {
+	if len(s.matches) == 0 && len(s.starts) == 0 && s.contains == "" {
 		return true
 	}
-	for column := range s.schema.Key {
+	values := make([]value.Value, len(s.schema.Key))
+	encoded := make([][]byte, len(values))
+	for i := range values {
 		v, rest, err := value.DecodeKey(key)
 		if err != nil {
 			return true
 		}
-		equal := func(want []byte) bool { return bytes.Equal(want, key[:len(key)-len(rest)]) }
-		for _, m := range s.matches {
-			if m.column == column && !slices.ContainsFunc(m.values, equal) {
-				return false
-			}
-		}
-		found = found || strings.Contains(strings.ToLower(string(value.AppendText(nil, v))), s.contains)
+		values[i] = v
+		encoded[i] = key[:len(key)-len(rest)]
 		key = rest
 	}
-	return found
+	holds := func(m match) bool { return containsKey(m.values, encoded[m.column]) }
+	for _, m := range s.matches {
+		if !holds(m) {
+			return false
+		}
+	}
+	if len(s.starts) == 0 && s.contains == "" {
+		return true
+	}
+	shown := s.shown(values)
+	for _, st := range s.starts {
+		if !slices.ContainsFunc(shown[st.column], func(text string) bool { return strings.HasPrefix(text, st.prefix) }) {
+			return false
+		}
+	}
+	contains := func(text string) bool { return strings.Contains(strings.ToLower(text), s.contains) }
+	return slices.ContainsFunc(slices.Concat(shown...), contains) || slices.ContainsFunc(s.named, holds)
 }

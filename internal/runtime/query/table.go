@@ -213,8 +213,7 @@ func (t *Table) Write(ctx context.Context, keys []string, w RowWriter) error {
 	if err := cmp.Or(t.Check(ctx), t.CheckAtLeast(ctx)); err != nil {
 		return err
 	}
-	keys = t.Keys(keys)
-	prefixes, err := Prefixes(t.Schema, keys)
+	prefixes, err := t.prefixes(keys)
 	if err != nil {
 		return err
 	}
@@ -236,21 +235,21 @@ func (t *Table) Write(ctx context.Context, keys []string, w RowWriter) error {
 	if err := w.Begin(t.Txid(), Columns(t.Schema)); err != nil {
 		return err
 	}
-	return t.rowsAs(ctx, texts, keys, w.Row)
+	return t.rowsAs(ctx, texts, prefixes, w.Row)
 }
 
 // Rows passes the rows whose leading key columns equal keys (all rows if there are none) to emit. The row may be used
 // until emit returns.
 func (t *Table) Rows(ctx context.Context, keys []string, emit func(row []value.Value) error) error {
-	return t.rowsAs(ctx, nil, keys, emit)
-}
-
-// rowsAs is Rows with each row converted by texts, unless that is nil.
-func (t *Table) rowsAs(ctx context.Context, texts Texts, keys []string, emit func(row []value.Value) error) error {
-	prefixes, err := Prefixes(t.Schema, keys)
+	prefixes, err := t.prefixes(keys)
 	if err != nil {
 		return err
 	}
+	return t.rowsAs(ctx, nil, prefixes, emit)
+}
+
+// rowsAs is Rows for encoded prefixes, with each row converted by texts, unless that is nil.
+func (t *Table) rowsAs(ctx context.Context, texts Texts, prefixes [][]byte, emit func(row []value.Value) error) error {
 	spans := make([]Span, len(prefixes))
 	for i, prefix := range prefixes {
 		spans[i] = Span{prefix, enc.PrefixEnd(prefix)}

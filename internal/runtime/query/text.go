@@ -1,8 +1,6 @@
 package query
 
 import (
-	"slices"
-
 	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/view"
@@ -36,13 +34,16 @@ type Texts interface {
 	Types() []string
 	// Convert replaces each value of a row by its text, unless it is null. The row should come from DecodeScaled.
 	Convert(row []value.Value)
-	// Parse returns the value that a text stands for in a column.
+	// Parse returns the stored value that a text stands for in a column.
 	Parse(column int, text string) (value.Value, error)
 }
 
 // Texts returns the converter between the table's values and their text. It returns nil unless t is a table, a view or
 // the rejected rows of a pipeline in SQL.
 func (t *Table) Texts() Texts {
+	if t.answers == nil {
+		return nil
+	}
 	if o := t.answers.Outline(); o != nil && t.Schema.Name == compute.RejectedState {
 		return rejectedTexts{o}
 	}
@@ -63,23 +64,6 @@ func TextOf(v value.Value, t sqltype.Type, zone string) string {
 		return string(value.AppendText(nil, v))
 	}
 	return support.TextOf(v, t, zone)
-}
-
-// Keys converts values of leading key columns from psql's format to the format that Prefixes expects. It leaves values
-// that are already in that format unchanged.
-func (t *Table) Keys(given []string) []string {
-	keys := slices.Clone(given)
-	for i, text := range keys[:min(len(keys), len(t.Schema.Key))] {
-		if _, err := parse(t.Schema.Key[i].Type, text); err == nil {
-			continue
-		}
-		if texts := t.Texts(); texts != nil {
-			if v, err := texts.Parse(i, text); err == nil {
-				keys[i] = string(value.AppendText(nil, v))
-			}
-		}
-	}
-	return keys
 }
 
 // TextsFor returns the Texts of t if w wants text, and then notifies w. Otherwise it returns nil.

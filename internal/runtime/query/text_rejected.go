@@ -49,7 +49,7 @@ func (t rejectedTexts) Convert(row []value.Value) {
 	}
 }
 
-// Parse implements Texts. The key is shown as Prefixes takes it.
+// Parse implements Texts. The key is shown as it is stored.
 func (rejectedTexts) Parse(int, string) (value.Value, error) {
 	return value.Value{}, errors.ErrUnsupported
 }

@@ -129,7 +129,7 @@ func encodeKey(table *query.Table, texts []string, order []int) (meanings []stri
 		return nil, errBadDeletion("key %q: pass one value for each key column of %s: %s",
 			texts, phrase.State(schema.Name), strings.Join(deletion.ColumnNames(schema.Key), ", "))
 	}
-	all, err := query.Prefixes(table.Schema, table.Keys(texts))
+	all, err := table.LiteralKeys(texts)
 	for _, key := range all {
 		meanings = append(meanings, deletion.Reorder(string(key), order))
 	}
