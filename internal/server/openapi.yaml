@@ -211,7 +211,7 @@ paths:
         - {name: offset, in: query, schema: {type: integer}}
         - {name: source, in: query, description: "Source, topic and partition must select one partition", schema: {type: string}}
         - {name: topic, in: query, schema: {type: string}}
-        - {name: partition, in: query, schema: {type: integer}}
+        - {$ref: "#/components/parameters/partition"}
       responses:
         "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/LedgerEntry"}}}}
         default: {$ref: "#/components/responses/Error"}
@@ -231,7 +231,7 @@ paths:
         - {$ref: "#/components/parameters/txid"}
         - {name: source, in: query, schema: {type: string}}
         - {name: topic, in: query, schema: {type: string}}
-        - {name: partition, in: query, schema: {type: integer}}
+        - {$ref: "#/components/parameters/partition"}
         - {name: offset, in: query, description: Skip the records before this offset, schema: {type: integer}}
         - {$ref: "#/components/parameters/limit"}
       responses:
@@ -260,8 +260,8 @@ paths:
     get:
       summary: A page of rows in key order
       description: |
-        Each page is of the latest txid. With `match` or `contains`, a request examines at most 200,000 rows, so a page
-        can be short or empty and still have a `next`.
+        Each page is of the latest txid. With `match`, `starts_with` or `contains`, a request examines at most 200,000
+        rows, so a page can be short or empty and still have a `next`.
       x-role: reader
       parameters:
         - {$ref: "#/components/parameters/name"}
@@ -270,6 +270,7 @@ paths:
         - {$ref: "#/components/parameters/from"}
         - {$ref: "#/components/parameters/to"}
         - {$ref: "#/components/parameters/match"}
+        - {$ref: "#/components/parameters/starts_with"}
         - {$ref: "#/components/parameters/contains"}
         - {$ref: "#/components/parameters/windows"}
         - {$ref: "#/components/parameters/cursor"}
@@ -290,6 +291,7 @@ paths:
         - {$ref: "#/components/parameters/from"}
         - {$ref: "#/components/parameters/to"}
         - {$ref: "#/components/parameters/match"}
+        - {$ref: "#/components/parameters/starts_with"}
         - {$ref: "#/components/parameters/contains"}
         - {$ref: "#/components/parameters/windows"}
         - {name: format, in: query, schema: {enum: [csv, json], default: csv}}
@@ -315,6 +317,7 @@ paths:
         - {$ref: "#/components/parameters/from"}
         - {$ref: "#/components/parameters/to"}
         - {$ref: "#/components/parameters/match"}
+        - {$ref: "#/components/parameters/starts_with"}
         - {$ref: "#/components/parameters/contains"}
         - {$ref: "#/components/parameters/windows"}
         - {$ref: "#/components/parameters/cursor"}
@@ -407,7 +410,16 @@ paths:
       x-role: reader
       parameters:
         - {name: q, in: query, required: true, schema: {type: string}}
-        - {name: format, in: query, schema: {enum: [json, csv], default: json}}
+        - {$ref: "#/components/parameters/state"}
+        - {$ref: "#/components/parameters/key"}
+        - {$ref: "#/components/parameters/prefix"}
+        - {$ref: "#/components/parameters/from"}
+        - {$ref: "#/components/parameters/to"}
+        - {$ref: "#/components/parameters/match"}
+        - {$ref: "#/components/parameters/starts_with"}
+        - {$ref: "#/components/parameters/contains"}
+        - {$ref: "#/components/parameters/windows"}
+        - {name: format, in: query, description: Makes the result an attachment, schema: {enum: [json, csv], default: json}}
         - {$ref: "#/components/parameters/_at_least"}
         - {$ref: "#/components/parameters/_timeout"}
       responses:
@@ -417,7 +429,16 @@ paths:
       summary: The same for a SELECT of at most 1 MiB in the body
       x-role: reader
       parameters:
-        - {name: format, in: query, schema: {enum: [json, csv], default: json}}
+        - {$ref: "#/components/parameters/state"}
+        - {$ref: "#/components/parameters/key"}
+        - {$ref: "#/components/parameters/prefix"}
+        - {$ref: "#/components/parameters/from"}
+        - {$ref: "#/components/parameters/to"}
+        - {$ref: "#/components/parameters/match"}
+        - {$ref: "#/components/parameters/starts_with"}
+        - {$ref: "#/components/parameters/contains"}
+        - {$ref: "#/components/parameters/windows"}
+        - {name: format, in: query, description: Makes the result an attachment, schema: {enum: [json, csv], default: json}}
         - {$ref: "#/components/parameters/_at_least"}
         - {$ref: "#/components/parameters/_timeout"}
       requestBody: {content: {application/sql: {schema: {type: string}}}}
@@ -430,6 +451,15 @@ paths:
       x-role: reader
       parameters:
         - {name: q, in: query, required: true, schema: {type: string}}
+        - {$ref: "#/components/parameters/state"}
+        - {$ref: "#/components/parameters/key"}
+        - {$ref: "#/components/parameters/prefix"}
+        - {$ref: "#/components/parameters/from"}
+        - {$ref: "#/components/parameters/to"}
+        - {$ref: "#/components/parameters/match"}
+        - {$ref: "#/components/parameters/starts_with"}
+        - {$ref: "#/components/parameters/contains"}
+        - {$ref: "#/components/parameters/windows"}
         - {$ref: "#/components/parameters/limit"}
         - {$ref: "#/components/parameters/_at_least"}
         - {$ref: "#/components/parameters/_timeout"}
@@ -673,7 +703,10 @@ components:
     from: {name: from, in: query, description: The next key column is at least this value, schema: {type: string}}
     to: {name: to, in: query, description: The next key column is less than this value, schema: {type: string}}
     match: {name: match, in: query, description: COLUMN=TEXT for any key column, schema: {type: array, items: {type: string}}}
-    contains: {name: contains, in: query, description: Some key column contains this text in any case, schema: {type: string}}
+    starts_with: {name: starts_with, in: query, description: COLUMN=TEXT for any key column that is shown with TEXT at its start, schema: {type: array, items: {type: string}}}
+    state: {name: state, in: query, description: "The query sees only those rows of this state that `key` and the following parameters select", schema: {type: string}}
+    partition: {name: partition, in: query, description: "A number, or a name such as orders-3", schema: {type: string}}
+    contains: {name: contains, in: query, description: Some key column is shown with this text in it in any case, schema: {type: string}}
     text:
       name: text
       in: query

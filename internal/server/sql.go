@@ -34,6 +34,8 @@ type SQLQuery struct {
 	Timeout time.Duration
 	// MaxRows ends the result early. Zero means all rows.
 	MaxRows int64
+	// If Within names a state, the query sees only the selected rows of it. Its cursors do not apply.
+	Within Selection
 }
 
 // maxSQL is the size of the longest text that the parser takes.
@@ -49,6 +51,10 @@ func sqlOf(w http.ResponseWriter, r *http.Request, p *params) (q SQLQuery, err e
 		return q, err
 	}
 	q.Text = p.Get("q")
+	if state := p.Get("state"); state != "" {
+		q.Within = p.selection()
+		q.Within.State = state
+	}
 	if r.Method == http.MethodPost {
 		text, err := readBody(w, r, maxSQL, cmp.Or(q.Timeout, DefaultCallTimeout))
 		if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
@@ -66,10 +72,8 @@ func sqlOf(w http.ResponseWriter, r *http.Request, p *params) (q SQLQuery, err e
 
 func (s *Server) sql(b Computing, w http.ResponseWriter, r *http.Request) {
 	p, encode := paramsOf(r), acceptedRows(r)
-	if p.choice("format", "json", "csv") == "csv" {
-		encode = func(out *stream) rowEncoder {
-			return &attachment{rowEncoder: &csvRows{stream: out}, header: w.Header(), state: "query", format: "csv"}
-		}
+	if format := p.choice("format", "json", "csv"); format != "" {
+		encode = func(out *stream) rowEncoder { return newAttachment(out, cmp.Or(p.Get("state"), "query"), format) }
 	}
 	q, err := sqlOf(w, r, p)
 	if err != nil {
@@ -142,7 +146,7 @@ func firstRows(ctx context.Context, b Computing, p *params) (any, error) {
 	return page, nil
 }
 
-// SQL writes the result of an ad hoc query to w. It ignores q.MaxRows: use LIMIT. See Computing.SQL.
+// SQL writes the result of an ad hoc query to w. It ignores q.MaxRows and q.Within. See Computing.SQL.
 func (c *Client) SQL(ctx context.Context, q SQLQuery, w RowWriter) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.base+"/api/v1/sql", strings.NewReader(q.Text))
 	if err != nil {

@@ -60,7 +60,7 @@ func (e *Engine) compute(ctx context.Context, request query.SQLRequest, r *resul
 	if err := ReserveSyntax(ctx, &syntax, request.Text); err != nil {
 		return err
 	}
-	p, err := e.prepareText(ctx, c, request.Text, r.form)
+	p, err := e.prepareText(ctx, c, request.Text, statement{form: r.form, within: request.Within})
 	if err != nil {
 		return err
 	}
@@ -88,9 +88,11 @@ func (e *Engine) compute(ctx context.Context, request query.SQLRequest, r *resul
 	return r.finish(ctx)
 }
 
-// prepareText prepares a text that must be one statement without parameters.
-func (e *Engine) prepareText(ctx context.Context, c *Catalog, text string, f form) (p *Prepared, err error) {
-	p = c.plans.get(keyOf(text, nil, nil, f))
+// prepareText prepares a text that must be one statement without parameters. s has its options.
+func (e *Engine) prepareText(ctx context.Context, c *Catalog, text string, s statement) (p *Prepared, err error) {
+	if s.within == nil {
+		p = c.plans.get(keyOf(text, nil, nil, s.form))
+	}
 	if p == nil {
 		file, mistakes := parse.Parse("query", []byte(text))
 		switch {
@@ -99,7 +101,8 @@ func (e *Engine) prepareText(ctx context.Context, c *Catalog, text string, f for
 		case len(file.Statements) != 1:
 			return nil, errNoQuery
 		}
-		if p, err = e.prepare(ctx, c, statement{file: file, form: f}, file.Statements[0].Stmt, nil); err != nil {
+		s.file = file
+		if p, err = e.prepare(ctx, c, s, file.Statements[0].Stmt, nil); err != nil {
 			return nil, err
 		}
 	}

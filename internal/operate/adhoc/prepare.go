@@ -18,6 +18,7 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
 	"github.com/tridentd/tridentd/internal/operate/adhoc/execute"
+	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -61,6 +62,8 @@ type statement struct {
 	query *ast.SelectStmt
 	env   *Env
 	form  form
+	// within is that of query.SQLRequest. The plan of a statement that has it is not shared.
+	within *query.Selection
 	// explains says that the result is the plan of the query. With analyzes, the query also runs.
 	explains, analyzes bool
 	hidesCosts         bool
@@ -118,8 +121,9 @@ func (p *Prepared) in(env *Env) *Prepared {
 
 func (e *Engine) prepare(ctx context.Context, c *Catalog, s statement, stmt *ast.Node, given []sqlfunc.Type) (_ *Prepared, err error) {
 	defer guard(&err)
-	key, alone := keyOf(s.file.Text, given, s.env, s.form), len(s.file.Statements) == 1 && s.file.Statements[0].Stmt == stmt
-	if alone {
+	key := keyOf(s.file.Text, given, s.env, s.form)
+	shared := len(s.file.Statements) == 1 && s.file.Statements[0].Stmt == stmt && s.within == nil
+	if shared {
 		if p := c.plans.get(key); p != nil {
 			return p.in(s.env), nil
 		}
@@ -133,7 +137,7 @@ func (e *Engine) prepare(ctx context.Context, c *Catalog, s statement, stmt *ast
 	}
 	p := &Prepared{Params: q.params, Columns: q.columns, Size: q.size + s.file.Size(), statement: s}
 	p.compiled.Store(q)
-	if alone && !q.ofSession && q.plan != nil {
+	if shared && !q.ofSession && q.plan != nil {
 		c.plans.put(key, p.in(nil))
 	}
 	return p, nil

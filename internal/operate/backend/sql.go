@@ -55,7 +55,7 @@ func (b *Backend) SQL(ctx context.Context, q server.SQLQuery, w server.RowWriter
 		timeout = max(time.Until(deadline).Round(time.Millisecond), time.Millisecond)
 	}
 	b.beginRead(ctx)
-	sql, snap, err := b.ReadSQL()
+	current, snap, err := b.readRows()
 	if err != nil {
 		return err
 	}
@@ -66,7 +66,17 @@ func (b *Backend) SQL(ctx context.Context, q server.SQLQuery, w server.RowWriter
 	}
 	ctx = staleness.WithAtLeast(ctx, q.AtLeast)
 	taken := func() (*pebblestate.Snapshot, error) { return snap, nil }
-	return withWarning(sql.Answer(ctx, query.SQLRequest{Text: q.Text, Snapshot: taken, Timeout: timeout, MaxRows: q.MaxRows}, w), warning)
+	request := query.SQLRequest{Text: q.Text, Snapshot: taken, Timeout: timeout, MaxRows: q.MaxRows}
+	if q.Within.State != "" {
+		table, err := current.find(ctx, snap, q.Within.State)
+		if err != nil {
+			return err
+		}
+		if request.Within, err = selectKeys(ctx, table, q.Within); err != nil {
+			return err
+		}
+	}
+	return withWarning(current.sql.Answer(ctx, request, w), warning)
 }
 
 // ReadSQL returns a snapshot as of the last commit, and what runs queries over the version of the pipeline that its states

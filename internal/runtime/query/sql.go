@@ -41,6 +41,8 @@ type SQLRequest struct {
 	Snapshot func() (*pebblestate.Snapshot, error)
 	Timeout  time.Duration // for waiting and computing, but not for writing
 	MaxRows  int64         // 0 for all
+	// Within may be nil. Otherwise the query sees only the selected rows of that state.
+	Within *Selection
 }
 
 // RowWriter receives the result of a query. It has the same methods as server.RowWriter.

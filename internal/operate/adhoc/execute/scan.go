@@ -31,6 +31,7 @@ type scan struct {
 	*frame
 	*spanner
 	table    *query.Table
+	within   *query.Selection // nil for all rows
 	keyOrder bool
 	// keepsKeys says that storedKey may be called.
 	keepsKeys bool
@@ -61,6 +62,7 @@ func (c *compiler) table(n *node, need []id, w want) *rows {
 	}
 	a := c.chooseAccess(n, w)
 	s := &scan{spanner: c.newSpanner(a, w.seek), table: t.stored, keyOrder: w.keyOrder || a.sorted > 0}
+	s.within = t.within
 	s.memory = c.account()
 	s.frame, _ = newFrame(n, nil)
 	stored, keys := query.Columns(t.stored.Schema), len(t.stored.Schema.Key)
@@ -118,6 +120,8 @@ func (s *scan) read(emit consumer) error {
 	}
 	whole := len(s.equal)+len(s.bounds) == 0
 	switch {
+	case s.within != nil:
+		err = s.readRows(1, s.selected, s.add)
 	case s.inSlots && (s.isPoint() || s.index != nil):
 		err = s.readSlots(shard, spans)
 	case s.isPoint():
@@ -189,10 +193,31 @@ func (s *scan) readAll() (err error) {
 	}
 }
 
-func (s *scan) readSpans(spans []query.Span) error {
+// paced returns the table in the snapshot of the run.
+func (s *scan) paced() *query.Table {
 	r := s.run
 	t := s.table.At(r.snap)
 	t.Pace = func() { _ = r.progress(1) } // a later call reports the error again
+	return &t
+}
+
+// selected iterates over the rows of s.within.
+func (s *scan) selected(yield func(pebblestate.Row, error) bool) {
+	for row, err := range s.within.Candidates(s.run.ctx, s.paced(), nil) {
+		if err == nil && !s.within.Has(row.Key) {
+			if err = s.run.progress(1); err == nil {
+				continue
+			}
+		}
+		if !yield(row, err) || err != nil {
+			return
+		}
+	}
+}
+
+func (s *scan) readSpans(spans []query.Span) error {
+	r := s.run
+	t := s.paced()
 	if t.BatchesSpans() {
 		return s.readRows(len(spans), t.ScanSpans(r.ctx, spans), s.add)
 	}

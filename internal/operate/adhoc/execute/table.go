@@ -23,8 +23,9 @@ type Table struct {
 	supplied Supplier
 	stored   *query.Table
 	inSlots  bool
-	paths    []*path         // the first is by the key
-	missing  *missingIndexes // nil unless its scans are watched
+	paths    []*path          // the first is by the key
+	missing  *missingIndexes  // nil unless its scans are watched
+	within   *query.Selection // nil for all rows
 }
 
 // Supplied returns a table whose rows a function returns, in the representation of the columns' types.
@@ -48,6 +49,12 @@ func Stored(columns []sqlquery.Column, stored *query.Table, snap *pebblestate.Sn
 		t.paths = append(t.paths, t.indexPath(x))
 	}
 	return t
+}
+
+// Within returns the selected rows of a stored table. They are read by the ranges of the selection, so conditions use
+// neither the key nor an index.
+func (t *Table) Within(selection *query.Selection) *Table {
+	return &Table{columns: t.columns, stored: t.stored, inSlots: t.inSlots, paths: []*path{{}}, within: selection}
 }
 
 // path is an order in which the rows of a table are stored.
