@@ -7,5 +7,6 @@ import "./browser.test";
 import "./browser-current.test";
 import "./browser-kafka.test";
 import "./browser-large.test";
+import "./browser-search.test";
 import "./browser-sql.test";
 import "./browser-waits.test";

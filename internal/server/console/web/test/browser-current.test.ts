@@ -99,7 +99,7 @@ describe("pages stay current and keep their input, in Chromium", () => {
   test("Search, Filter and Explain ask again", async () => {
     for (const [route, button, shown] of [
       ["states/totals/rows", "Search", () => showsTotal("Rows")],
-      ["states/totals/sort", "Filter", () => showsTotal("Result")],
+      ["states/totals/rows?where=true", "Search", () => showsTotal("Rows")],
       ["explain?state=totals&key=ann", "Explain", () => same(textOf(stat("total")), () => `${total}`)],
     ] as const) {
       await open(route);

@@ -152,8 +152,11 @@ describe("the console on a pipeline in SQL", () => {
       async () => (await cells("Differences", "amount")).flat(),
       () => ["5.00", "19.90", "100.00"],
     );
-    await open("states/web.pages/sort?by=page");
-    await same(column("page"), () => ["home", "home"]);
+    await open("states/web.pages/rows?by=page");
+    await same(
+      () => cells("Rows", "page"),
+      () => [["home"], ["home"]],
+    );
   });
 
   test("a table without a key says why it has no rows", async () => {

@@ -128,7 +128,7 @@ describe("the console in Chromium", () => {
 
   test("a header sorts all rows, and a condition filters them", async () => {
     await open("states/by_user");
-    const totals = async () => (await cells("Result", "total")).flat();
+    const totals = async () => (await cells("Rows", "total")).flat();
     await click("button", "total");
     await same(totals, () => Array.from({ length: 50 }, (_, i) => `${i}`));
     await click("button", "Next");
@@ -136,11 +136,14 @@ describe("the console in Chromium", () => {
     await click("button", "total");
     await page.locator('th[aria-sort="descending"]').waitFor();
     await fill("Where", "total < 3 -- a comment");
-    await click("button", "Filter");
+    await click("button", "Search");
     await same(totals, () => ["2", "1", "0"]);
     await click("link", "Open in SQL");
     await page.getByLabel("Query", { exact: true }).waitFor();
-    await same(totals, () => ["2", "1", "0"]);
+    await same(
+      async () => (await cells("Result", "total")).flat(),
+      () => ["2", "1", "0"],
+    );
   });
 
   test("a stream has its own columns, and SQL reads it", async () => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bytes, duration, utcTime } from "../src/lib/format";
-import { selectionOf } from "../src/lib/selection";
+import { keyParams } from "../src/lib/selection";
 import { difference, ExactNumber } from "../src/lib/value";
 
 test("differences are exact", () => {
@@ -35,12 +35,10 @@ test("leading search fields select a range, and the others filter it", () => {
     { name: "b", type: "string" },
   ];
   const start = { name: "window_start", type: "timestamp" };
-  assert.deepEqual(selectionOf([a, b], ["x", "y*"]), { key: ["x"], match: [], prefix: "y" });
-  assert.deepEqual(selectionOf([a, b], ["x*", "y"]), { key: [], match: ["b=y"], prefix: "x" });
-  assert.deepEqual(selectionOf([a, b], ["", "y"]), { key: [], match: ["b=y"] });
-  assert.deepEqual(selectionOf([start, a], ["2024-05-01", "x"]), {
-    key: [],
-    match: ["a=x"],
-    from: "2024-05-01T00:00:00Z",
-  });
+  const none = { key: [], match: [], starts_with: [] };
+  assert.deepEqual(keyParams([a, b], ["x", "y*"]), { ...none, key: ["x"], prefix: "y" });
+  assert.deepEqual(keyParams([a, b], ["x*", "y"]), { ...none, match: ["b=y"], prefix: "x" });
+  assert.deepEqual(keyParams([a, b], ["", "y"]), { ...none, match: ["b=y"] });
+  assert.deepEqual(keyParams([a, b], ["", "y*"]), { ...none, starts_with: ["b=y"] });
+  assert.deepEqual(keyParams([start, a], ["2024-05-01", "x"]), { ...none, match: ["a=x"], from: "2024-05-01" });
 });

@@ -78,10 +78,26 @@ export async function send(method: "POST" | "DELETE", url: string): Promise<void
   await (await request(url, { method })).text();
 }
 
-/** Lets the browser stream an answer to disk. A link cannot carry the token, so it is first exchanged for a cookie. */
+/** Saves an answer as a file once all of it has arrived. A link would neither carry the token nor report a failure. */
 export async function download(url: string): Promise<void> {
-  if (credentials.value.token) await send("POST", apiURL("session"));
-  Object.assign(document.createElement("a"), { href: url, download: "" }).click();
+  const response = await request(url, {});
+  const content = await response.blob().catch(() => {
+    const remedy = "try again; if it breaks off again, select fewer rows, or run `tridentd query` to see the cause";
+    throw new ApiError(0, "the download broke off before its last row, so nothing was saved", remedy);
+  });
+  const href = URL.createObjectURL(content);
+  const name = fileName(response.headers.get("Content-Disposition") ?? "");
+  Object.assign(document.createElement("a"), { href, download: name }).click();
+  setTimeout(() => URL.revokeObjectURL(href), SAVING_MS);
+}
+
+/** How long the browser may take to begin saving a file. */
+const SAVING_MS = 60_000;
+
+/** The name in a Content-Disposition header, in any of the forms of RFC 6266. */
+function fileName(header: string): string {
+  const [, encoded, quoted, plain = ""] = /filename(?:\*=utf-8''(.*)|="(.*)"|=(.*))$/.exec(header) ?? [];
+  return encoded ? decodeURIComponent(encoded) : (quoted?.replace(/\\(.)/g, "$1") ?? plain);
 }
 
 /** Reads server-sent events until the stream ends. It does not use EventSource, which cannot send a token. */

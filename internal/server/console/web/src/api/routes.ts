@@ -29,8 +29,8 @@ export const api = {
   records: (txid: number, params: Params) => query<S.Records>(`batches/${txid}/records`, params),
   states: () => lasting<S.StateSchema[]>("states"),
   streams: () => lasting<S.StateSchema[]>("streams"),
-  sql: (q: string, limit: number): Query<S.Result> => ({
-    url: apiURL("sql/rows", { q, limit, text: true }),
+  sql: (q: string, limit: number, params?: Params): Query<S.Result> => ({
+    url: apiURL("sql/rows", { q, limit, text: true, ...params }),
     exact: true,
   }),
   rows: (state: string, params: Params) => stateQuery<S.Page>(state, "rows", params),
@@ -49,6 +49,6 @@ export const actions = {
   verify: () => send("POST", apiURL("verify")),
   cancelVerification: () => send("DELETE", apiURL("verify")),
   endSession: () => send("DELETE", apiURL("session")),
-  downloadSQL: (q: string) => download(apiURL("sql", { q, format: "csv" })),
+  downloadSQL: (q: string, params: Params) => download(apiURL("sql", { ...params, q })),
   downloadState: (state: string, params: Params) => download(stateURL(state, "download", params)),
 };

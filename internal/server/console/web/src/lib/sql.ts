@@ -33,14 +33,18 @@ export interface Order {
   /** A column's name, or its number from 1. */
   by: string | number;
   descending: boolean;
+  /** Sorts a named column by its text, for a type that has no order. */
+  asText?: boolean;
 }
 
-const orderBy = ({ by, descending }: Order) =>
-  `ORDER BY ${typeof by === "number" ? by : identifier(by)}${descending ? " DESC" : ""} NULLS LAST`;
+function orderBy({ by, descending, asText }: Order): string {
+  const column = typeof by === "number" ? by : identifier(by);
+  return `ORDER BY ${column}${asText ? "::text" : ""}${descending ? " DESC" : ""} NULLS LAST`;
+}
 
 /** The query of a table's rows that meet a condition. Each clause has its own line, so a comment ends with its clause. */
-export function selectRows(table: string[], where: string, order?: Order): string {
-  const clauses = [`SELECT * FROM ${spelled(table)}`];
+export function selectRows(table: string[], columns: string[], where: string, order?: Order): string {
+  const clauses = [`SELECT ${columns.map(identifier).join(", ")}`, `FROM ${spelled(table)}`];
   if (where.trim()) clauses.push(`WHERE ${where}`);
   if (order) clauses.push(orderBy(order));
   return clauses.join("\n");

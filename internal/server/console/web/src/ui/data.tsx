@@ -3,7 +3,7 @@ import type { Column, Payload, Phases, Range } from "../api/schema";
 import { bytes, dateTime, duration, NONE, partitionName, plural, sum } from "../lib/format";
 import { PHASES, totalSeconds } from "../lib/health";
 import { href } from "../lib/route";
-import { difference, isNumeric, type Value, valueText } from "../lib/value";
+import { difference, isNumeric, keyText, type Value, valueText } from "../lib/value";
 import { Badge } from "./feedback";
 
 /** Longer values are cut, so that one of them cannot make a page slow. */
@@ -21,6 +21,11 @@ export function Cell({ value = null, type }: { value: Value | undefined; type: s
       {shown}
     </span>
   );
+}
+
+/** One value of a key, which is shown so that a search for it finds the row. */
+export function KeyCell({ value = null, type, sqlType }: { value?: Value; type: string; sqlType?: string }) {
+  return <Cell value={value === null ? null : keyText(value, type, sqlType)} type={type} />;
 }
 
 const roundedFloat = (n: number) => (Math.abs(n) >= 1 ? n.toFixed(4) : n.toPrecision(5));

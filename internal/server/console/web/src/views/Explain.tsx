@@ -4,8 +4,7 @@ import { api } from "../api/routes";
 import type { Explanation, StateSchema } from "../api/schema";
 import { epochSeconds, integer, plural, precise, preciseTime } from "../lib/format";
 import { href, navigate } from "../lib/route";
-import { keyText } from "../lib/selection";
-import { isNumeric, valueNumber, valueText } from "../lib/value";
+import { isNumeric, keyText, valueNumber } from "../lib/value";
 import { Chart } from "../ui/Chart";
 import { Button, Field, Form, Pager, Select } from "../ui/controls";
 import { Cell, Change, heading, Ranges, TxidLink } from "../ui/data";
@@ -92,11 +91,14 @@ function Prompt(props: Props) {
   );
 }
 
+const keyTexts = ({ key, key_columns, sql_types }: Explanation): string[] =>
+  key.map((value, i) => keyText(value, key_columns?.[i]?.type ?? "", sql_types?.[i]));
+
 function Answer(props: Props) {
   const { state, params } = props;
   const texts = params.getAll("key");
   const id = params.get("id") ?? undefined;
-  const key = id ? [] : (state.key ?? []).map((column, i) => keyText(column, texts[i] ?? ""));
+  const key = id ? [] : (state.key ?? []).map((_, i) => texts[i] ?? "");
   const from = params.get("from") ?? undefined;
   const before = params.get("before") ?? undefined;
   const answer = useQuery(api.explain(state.name, { id, key, from, before, limit: MAX_CHANGES }));
@@ -104,7 +106,7 @@ function Answer(props: Props) {
   return (
     <>
       <Card>
-        <Question {...props} texts={id ? (answer.data?.key.map(valueText) ?? []) : texts} />
+        <Question {...props} texts={id ? (answer.data ? keyTexts(answer.data) : []) : texts} />
       </Card>
       <Loaded from={answer} waiting="Tracing the row through the ledger">
         {() => history}

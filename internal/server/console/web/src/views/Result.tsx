@@ -1,14 +1,15 @@
 import { useEffect, useState } from "preact/hooks";
-import { useAction, useQuery } from "../api/hooks";
+import { useQuery } from "../api/hooks";
 import { actions, api } from "../api/routes";
 import type { Result as Answer, Position } from "../api/schema";
 import { plural } from "../lib/format";
 import { isSortable, type Order, sorted } from "../lib/sql";
 import { Button, Pager } from "../ui/controls";
 import { Cell, heading, TxidLink } from "../ui/data";
-import { Empty, Failure, Loaded, Notice, RowWarnings } from "../ui/feedback";
+import { Empty, Loaded, Notice, RowWarnings } from "../ui/feedback";
 import { useChanged, useKept } from "../ui/paging";
 import { type Column, Table } from "../ui/Table";
+import { useDownload } from "./Download";
 
 interface Props {
   text: string;
@@ -23,7 +24,7 @@ export function Result({ text, limit, refreshMs, onMistakes }: Props) {
   const [order, setOrder] = useState<Order>();
   const query = order ? sorted(text, order) : text;
   const answer = useKept(useQuery(api.sql(query, limit), refreshMs));
-  const download = useAction();
+  const download = useDownload(["csv"], (format) => actions.downloadSQL(query, { format }));
 
   const mistakes = order ? undefined : answer.error?.positions;
   useEffect(() => onMistakes?.(mistakes), [onMistakes, mistakes]);
@@ -50,23 +51,13 @@ export function Result({ text, limit, refreshMs, onMistakes }: Props) {
 
   return (
     <>
-      <Failure error={download.error} />
+      {download.notice}
       <Loaded from={order ? { ...answer, reload: () => setOrder(undefined) } : answer}>
         {(result) => (
           <>
             <RowWarnings texts={result.warnings} />
             <ResultTable result={result} sort={isSortable(text) ? sort : undefined} live={refreshMs !== undefined} />
-            <Pager
-              actions={
-                <Button
-                  icon="download"
-                  title="Run the query again, and download all its rows"
-                  onClick={() => download.run(() => actions.downloadSQL(query))}
-                >
-                  CSV
-                </Button>
-              }
-            >
+            <Pager actions={download.buttons}>
               {result.more && "The first "}
               {plural(result.rows.length, "row")}, as of txid <TxidLink txid={result.txid} />
             </Pager>
@@ -88,7 +79,7 @@ interface TableProps {
   live?: boolean;
 }
 
-export function ResultTable({ result, sort, live }: TableProps) {
+function ResultTable({ result, sort, live }: TableProps) {
   const changed = useChanged(result.rows);
   if (result.rows.length === 0) return <Empty title="There are no rows" />;
   return (

@@ -6,7 +6,7 @@ import { integer, plural } from "../lib/format";
 import { navigate } from "../lib/route";
 import type { Value } from "../lib/value";
 import { Button, Field, Form, Pager } from "../ui/controls";
-import { Cell, Change, heading, TxidLink } from "../ui/data";
+import { Change, heading, KeyCell, TxidLink } from "../ui/data";
 import { Badge, Empty, Loaded, type Tone } from "../ui/feedback";
 import { Card } from "../ui/layout";
 import { type Column, Table } from "../ui/Table";
@@ -76,7 +76,7 @@ function Differences({ diff, state, keyColumns, offset }: Place & { diff: Diff }
     if (i <= keyColumns)
       return {
         ...heading(column, true, diff.sql_types?.[i]),
-        cell: (row) => <Cell value={row[i]} type={column.type} />,
+        cell: (row) => <KeyCell value={row[i]} type={column.type} sqlType={diff.sql_types?.[i]} />,
       };
     return {
       ...heading({ ...column, name: column.name.replace(/^was_/, "") }, false, diff.sql_types?.[i]),

@@ -1,118 +1,117 @@
 import { useMemo } from "preact/hooks";
-import { useQuery } from "../api/hooks";
-import { api } from "../api/routes";
-import type { Page, StateSchema } from "../api/schema";
-import { compact, epochSeconds, integer, sum } from "../lib/format";
+import type { Relation, StateSchema } from "../api/schema";
+import { compact, epochSeconds, integer, plural, sum } from "../lib/format";
+import type { Params } from "../lib/query";
 import { navigate } from "../lib/route";
-import { selectionOf } from "../lib/selection";
+import { selectionIn, sqlTypeOf } from "../lib/selection";
 import { isNumeric, valueNumber, valueText } from "../lib/value";
 import { Chart } from "../ui/Chart";
-import { Button, Field, Form, Pager, Select } from "../ui/controls";
+import { Pager, Select } from "../ui/controls";
 import { TxidLink } from "../ui/data";
-import { Empty, Loaded, Notice } from "../ui/feedback";
+import { Empty, Loaded, Notice, RowWarnings } from "../ui/feedback";
 import { Card } from "../ui/layout";
 import type { StateProps } from "./props";
+import { type Rows, SelectionForm, useSelectedRows } from "./StateSelection";
 
-const MAX_ROWS = 10_000;
+const PAGE_SIZE = 10_000;
 const MAX_SERIES = 8;
-const SPANS = [
-  ["30", "Last 30"],
-  ["120", "Last 120"],
-  ["1000", "Last 1,000"],
-  ["all", "All"],
-] as const;
+const DEFAULT_WINDOWS = "100";
 
 const numericColumns = (state: StateSchema) =>
   (state.values ?? []).filter((c) => isNumeric(c.type) || c.type === "any");
 
 const isWindowBound = (name: string) => name === "window_start" || name === "window_end";
 
-export const isPlottable = (state: StateSchema): boolean =>
-  state.key?.[0]?.type === "timestamp" && numericColumns(state).length > 0;
+/** The name of the first key column that is a time or a date. */
+const timeColumn = (state: StateSchema, declared?: Relation): string | undefined =>
+  state.key?.find((c) => c.type === "timestamp" || sqlTypeOf(declared, c.name) === "date")?.name;
 
-export function StatePlot({ state, params }: StateProps) {
-  const key = state.key ?? [];
+export const isPlottable = (state: StateSchema, declared?: Relation): boolean =>
+  timeColumn(state, declared) !== undefined && numericColumns(state).length > 0;
+
+export function StatePlot({ state, declared, params }: StateProps) {
   const columns = numericColumns(state).map((c) => c.name);
   const column = columns.find((name) => name === params.get("column")) ?? columns[0] ?? "";
-  const windows = SPANS.find(([span]) => span === params.get("windows"))?.[0] ?? "120";
-  const texts = params.getAll("key");
-  const show = (change: { column?: string; windows?: string; key?: string[] }) =>
-    navigate(["states", state.name, "plot"], { column, windows, key: texts, ...change });
-  const rows = useQuery(
-    api.rows(state.name, {
-      ...selectionOf(key, texts),
-      windows: state.window && windows !== "all" && windows,
-      limit: MAX_ROWS,
-    }),
-    3000,
+  const time = timeColumn(state, declared) ?? "";
+  const asked = selectionIn(params);
+  const selection = { ...asked, windows: asked.windows ?? DEFAULT_WINDOWS };
+  const change = (to: Params) => navigate(["states", state.name, "plot"], { ...asked, column, ...to });
+  // A page must be a range of keys, so the plot reads the rows unsorted.
+  const { rows, page, pager } = useSelectedRows(
+    { state, declared, selection: { ...selection, by: undefined } },
+    { limit: PAGE_SIZE, text: false, refreshMs: 3000 },
   );
-  const plot = useMemo(() => rows.data && <Lines page={rows.data} column={column} />, [rows.data, column]);
-  const groups = key.map((c, i) => i > 0 && !isWindowBound(c.name));
+  const lines = useMemo(() => rows.data && linesOf(rows.data, state, time, column), [rows.data, state, time, column]);
 
+  const choice = (
+    <Select
+      label="Column"
+      value={column}
+      options={columns.map((c) => [c, c])}
+      onChange={(c) => change({ column: c })}
+    />
+  );
   return (
     <Card>
-      <Form onSubmit={(values) => show({ key: key.map((c) => values(`key ${c.name}`)[0] ?? "") })}>
-        <Select
-          label="Column"
-          value={column}
-          options={columns.map((c) => [c, c])}
-          onChange={(c) => show({ column: c })}
-        />
-        {state.window && (
-          <Select label="Windows" value={windows} options={SPANS} onChange={(w) => show({ windows: w })} />
+      <SelectionForm {...{ state, declared, selection, change }} fields={choice} />
+      <Loaded from={rows}>
+        {(data) => (
+          <>
+            <RowWarnings texts={data.warnings} />
+            {data.next !== undefined && (
+              <Notice
+                tone="warn"
+                title="More rows follow"
+                remedy="select Next to plot them, or search for fewer rows"
+              />
+            )}
+            {lines?.times.length ? (
+              <Chart
+                label={`${column} by ${time}`}
+                times={lines.times}
+                series={lines.series}
+                format={compact}
+                height={380}
+              />
+            ) : (
+              <Empty icon="overview" title="There are no rows to plot" />
+            )}
+            <Pager {...pager(data.next)}>
+              Page {page}, {plural(data.rows.length, "row")}, as of txid <TxidLink txid={data.txid} />. Times are in
+              UTC.
+              {lines && lines.groups > MAX_SERIES && ` The ${MAX_SERIES} largest of ${integer(lines.groups)} groups.`}
+              {state.window && " The last windows may still be open."}
+            </Pager>
+          </>
         )}
-        {key.map(
-          (c, i) =>
-            groups[i] && (
-              <Field key={c.name} name={`key ${c.name}`} label={c.name} placeholder="all" initial={texts[i]} />
-            ),
-        )}
-        {groups.includes(true) && <Button icon="search">Filter</Button>}
-      </Form>
-      <Loaded from={rows}>{() => plot}</Loaded>
+      </Loaded>
     </Card>
   );
 }
 
 /** One line for each group, of the groups with the largest totals. */
-function Lines({ page, column }: { page: Page; column: string }) {
+function linesOf(page: Rows, state: StateSchema, time: string, column: string) {
   const names = (page.columns ?? []).map((c) => c.name);
+  const isGroup = names.map((name) => name !== time && !isWindowBound(name) && state.key?.some((c) => c.name === name));
+  const timeIndex = names.indexOf(time);
   const valueIndex = names.indexOf(column);
   const groups = new Map<string, Map<number, number | null>>();
+  const allTimes = new Set<number>();
   for (const { cells } of page.rows) {
-    const group = cells.slice(0, page.key_columns).filter((_, i) => i > 0 && !isWindowBound(names[i] ?? ""));
+    const at = epochSeconds(String(cells[timeIndex]));
+    if (!Number.isFinite(at)) continue;
+    const group = cells.filter((_, i) => isGroup[i]);
     const name = group.length > 0 ? group.map(valueText).join(", ") : column;
     const points = groups.get(name) ?? new Map();
-    groups.set(name, points.set(epochSeconds(String(cells[0])), valueNumber(cells[valueIndex] ?? null)));
+    groups.set(name, points.set(at, valueNumber(cells[valueIndex] ?? null)));
+    allTimes.add(at);
   }
-  const times = [...new Set(page.rows.map(({ cells }) => epochSeconds(String(cells[0]))))].filter(Number.isFinite);
+  const times = [...allTimes].sort((a, b) => a - b);
   const series = [...groups]
     .map(([name, points]) => ({ name, points, total: sum([...points.values()], (v) => Math.abs(v ?? 0)) }))
     .sort((a, b) => b.total - a.total)
     .slice(0, MAX_SERIES)
     .sort((a, b) => a.name.localeCompare(b.name))
-    .map(({ name, points }) => ({ name, values: times.map((time) => points.get(time) ?? null) }));
-
-  return (
-    <>
-      {page.next && (
-        <Notice
-          tone="warn"
-          title="The plot ends before the last window"
-          remedy="select fewer windows, or filter by key"
-        >
-          The selection has more rows than one request reads.
-        </Notice>
-      )}
-      {times.length === 0 ? (
-        <Empty icon="overview" title="There are no rows in these windows" />
-      ) : (
-        <Chart label={`${column} by window`} times={times} series={series} format={compact} height={380} />
-      )}
-      <Pager>
-        {groups.size > MAX_SERIES && `The ${MAX_SERIES} largest of ${integer(groups.size)} groups. `}
-        As of txid <TxidLink txid={page.txid} />. The last windows may still be open.
-      </Pager>
-    </>
-  );
+    .map(({ name, points }) => ({ name, values: times.map((at) => points.get(at) ?? null) }));
+  return { times, series, groups: groups.size };
 }

@@ -1,107 +1,59 @@
 import { useState } from "preact/hooks";
-import { useAction, useQuery } from "../api/hooks";
-import { actions, api } from "../api/routes";
-import type { Page } from "../api/schema";
 import { plural } from "../lib/format";
 import type { Params } from "../lib/query";
 import { href, navigate } from "../lib/route";
-import { isLowerBound, selectionOf } from "../lib/selection";
-import { Button, Field, Form, Pager, Select } from "../ui/controls";
-import { Cell, heading, TxidLink } from "../ui/data";
-import { Empty, Failure, Loaded, RowWarnings } from "../ui/feedback";
+import { searchesKeys, selectionIn } from "../lib/selection";
+import { keyText } from "../lib/value";
+import { Button, Pager } from "../ui/controls";
+import { Cell, heading, KeyCell, TxidLink } from "../ui/data";
+import { Empty, Loaded, RowWarnings } from "../ui/feedback";
 import { Card } from "../ui/layout";
-import { useChanged, useCursor, useKept } from "../ui/paging";
-import { Table } from "../ui/Table";
+import { useChanged } from "../ui/paging";
+import { type Column, Table } from "../ui/Table";
 import type { StateProps } from "./props";
+import { type Rows, SelectionForm, useSelectedRows } from "./StateSelection";
 
 const PAGE_SIZE = 50;
-const WINDOWS = [
-  ["2", "Last 2"],
-  ["10", "Last 10"],
-  ["100", "Last 100"],
-  ["all", "All"],
-] as const;
+/** A windowed state opens at its newest windows, which are the last in key order. */
+const DEFAULT_WINDOWS = "2";
 
-export function StateRows({ state, computed, params }: StateProps) {
-  const key = state.key ?? [];
-  const texts = params.getAll("key");
-  const contains = params.get("contains") ?? "";
-  // A windowed state opens at its newest windows, which are the last in key order.
-  const windows = WINDOWS.find(([value]) => value === params.get("windows"))?.[0] ?? "2";
-  const selection = { ...selectionOf(key, texts), contains, windows: state.window && windows !== "all" && windows };
-  const searching = contains !== "" || texts.some(Boolean);
+type Row = Rows["rows"][number];
+type Sort = Column<Row>["sort"];
 
+export function StateRows({ state, computed, declared, params }: StateProps) {
+  const asked = selectionIn(params);
+  const selection = { ...asked, windows: asked.windows ?? DEFAULT_WINDOWS };
   const [following, setFollowing] = useState(params.has("follow"));
-  const { cursor, page, pager } = useCursor();
-  const rows = useKept(
-    useQuery(
-      api.rows(state.name, { ...selection, cursor, limit: PAGE_SIZE, text: true }),
-      following ? 1000 : undefined,
-    ),
+  const { rows, page, pager } = useSelectedRows(
+    { state, declared, selection },
+    { limit: PAGE_SIZE, text: true, refreshMs: following ? 1000 : undefined },
   );
-  const action = useAction();
+  const change = (to: Params) => navigate(["states", state.name, "rows"], { ...asked, follow: following, ...to });
 
-  const search = (change: Params) =>
-    navigate(["states", state.name, "rows"], {
-      key: texts,
-      contains,
-      windows: state.window && windows,
-      follow: following,
-      ...change,
-    });
-  const submit = (key: string[], contains?: string) =>
-    search({ key, contains, ...(state.window && key[0] && { windows: "all" }) });
-  const download = (format: string) => () =>
-    action.run(() => actions.downloadState(state.name, { ...selection, format }));
+  /** A header selects ascending, descending and then the order of the key. */
+  function sort(by: string): Sort {
+    if (state.kind === "opaque" || (declared && !declared.columns.some((c) => c.name === by))) return undefined;
+    if (selection.by !== by) return { toggle: () => change({ by, desc: false }) };
+    if (selection.desc) return { order: "descending", toggle: () => change({ by: undefined, desc: false }) };
+    return { order: "ascending", toggle: () => change({ desc: true }) };
+  }
 
+  const follow = (
+    <Button icon="overview" pressed={following} onClick={() => setFollowing(!following)}>
+      Follow live
+    </Button>
+  );
   return (
     <Card>
-      <Form onSubmit={(values) => submit(values("key"), values("part")[0])}>
-        {state.window && (
-          <Select label="Windows" value={windows} options={WINDOWS} onChange={(w) => search({ windows: w })} />
-        )}
-        {key.map((column, i) => (
-          <Field
-            key={column.name}
-            name="key"
-            label={isLowerBound(column, i) ? `${column.name} from` : column.name}
-            placeholder={
-              column.type === "timestamp"
-                ? "YYYY-MM-DD hh:mm"
-                : i === 0 && column.type === "string"
-                  ? "value, or prefix*"
-                  : "value"
-            }
-            initial={texts[i]}
-          />
-        ))}
-        {key.length > 0 && (
-          <>
-            <Field name="part" label="Key contains" placeholder="text" initial={contains} />
-            <Button icon="search">Search</Button>
-          </>
-        )}
-        <div class="controls">
-          <Button icon="overview" pressed={following} onClick={() => setFollowing(!following)}>
-            Follow live
-          </Button>
-          <Button icon="download" title="Download all selected rows" onClick={download("csv")}>
-            CSV
-          </Button>
-          <Button icon="download" title="Download all selected rows" onClick={download("json")}>
-            JSON
-          </Button>
-        </div>
-      </Form>
-      <Failure error={action.error} />
+      <SelectionForm {...{ state, declared, selection, change }} buttons={follow} />
       <Loaded from={rows}>
         {(data) => (
           <>
             <RowWarnings texts={data.warnings} />
             {data.rows.length > 0 ? (
-              <Rows state={state} computed={computed} page={data} following={following} />
+              <RowTable {...{ state, computed, following, sort }} page={data} />
             ) : (
-              <NoRows more={data.next !== undefined} searching={searching} />
+              <NoRows more={data.next !== undefined} searching={searchesKeys(selection) || selection.where !== ""} />
             )}
             <Pager {...pager(data.next)}>
               Page {page}, {plural(data.rows.length, "row")}, as of txid <TxidLink txid={data.txid} />
@@ -123,33 +75,46 @@ function NoRows({ more, searching }: { more: boolean; searching: boolean }) {
   return searching ? <Empty icon="search" title="No row matches" /> : <Empty title="There are no rows" />;
 }
 
-/** Marks the rows that differ from those of the previous refresh. */
-function Rows({
-  state,
-  computed,
-  page,
-  following,
-}: Pick<StateProps, "state" | "computed"> & { page: Page; following: boolean }) {
+interface TableProps extends Pick<StateProps, "state" | "computed"> {
+  page: Rows;
+  /** Marks the rows that differ from those of the previous refresh. */
+  following: boolean;
+  sort: (column: string) => Sort;
+}
+
+function RowTable({ state, computed, page, following, sort }: TableProps) {
   const changed = useChanged(page.rows);
+  const columns = page.columns ?? [];
+  const key = state.key ?? [];
+  const hasWholeKey = key.every((c, i) => columns[i]?.name === c.name);
+
+  function explain({ id, cells }: Row) {
+    if (id === undefined && !hasWholeKey) return null;
+    const texts = id === undefined ? key.map((c, i) => keyText(cells[i] ?? null, c.type, page.sql_types?.[i])) : [];
+    return <a href={href(["explain"], { state: state.name, id, key: texts })}>Explain</a>;
+  }
+
   return (
-    <Table
+    <Table<Row>
       label="Rows"
       rows={page.rows}
       rowClass={(row) => (following && changed(row) ? "changed" : undefined)}
       columns={[
-        ...(page.columns ?? []).map((column, i) => ({
-          ...heading(column, i < page.key_columns, page.sql_types?.[i]),
-          sort:
-            state.kind === "opaque"
-              ? undefined
-              : { toggle: () => navigate(["states", state.name, "sort"], { by: column.name }) },
-          cell: (row: Page["rows"][number]) => <Cell value={row.cells[i]} type={column.type} />,
-        })),
-        !computed && {
-          name: "",
-          kind: "number",
-          cell: ({ id }) => <a href={href(["explain"], { state: state.name, id })}>Explain</a>,
-        },
+        ...columns.map((column, i) => {
+          const isKey = key.some((c) => c.name === column.name);
+          const sqlType = page.sql_types?.[i];
+          return {
+            ...heading(column, isKey, sqlType),
+            sort: sort(column.name),
+            cell: ({ cells }: Row) =>
+              isKey ? (
+                <KeyCell value={cells[i]} type={column.type} sqlType={sqlType} />
+              ) : (
+                <Cell value={cells[i]} type={column.type} />
+              ),
+          };
+        }),
+        !computed && { name: "", kind: "number", cell: explain },
       ]}
     />
   );

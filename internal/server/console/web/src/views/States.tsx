@@ -4,6 +4,7 @@ import { api } from "../api/routes";
 import type { Catalog, Columns, Relation, StateSchema } from "../api/schema";
 import { bytes, duration, NONE, rate } from "../lib/format";
 import { href } from "../lib/route";
+import { selectionIn } from "../lib/selection";
 import { purposeOf, usagesOf } from "../lib/usage";
 import { Button, Filter } from "../ui/controls";
 import { Badge, Empty, Loaded } from "../ui/feedback";
@@ -16,7 +17,6 @@ import { RelationTable } from "./RelationTable";
 import { StateCompare } from "./StateCompare";
 import { isPlottable, StatePlot } from "./StatePlot";
 import { StateRows } from "./StateRows";
-import { StateSort } from "./StateSort";
 
 /** A reload adds and removes states, and so does the first commit. */
 export const STATES_REFRESH_MS = 3000;
@@ -161,11 +161,10 @@ function StateList({ states, streams, status, catalog }: ListProps) {
 }
 
 /** The tabs that show the rows of a state. */
-function tabsOf({ state, computed }: StateProps) {
+function tabsOf({ state, computed, declared }: StateProps) {
   return [
     { id: "rows", name: "Rows", View: StateRows },
-    ...(state.kind === "opaque" ? [] : [{ id: "sort", name: "Sort and filter", View: StateSort }]),
-    ...(isPlottable(state) && !computed ? [{ id: "plot", name: "Plot", View: StatePlot }] : []),
+    ...(isPlottable(state, declared) && !computed ? [{ id: "plot", name: "Plot", View: StatePlot }] : []),
     ...(computed ? [] : [{ id: "compare", name: "Compare", View: StateCompare }]),
   ];
 }
@@ -195,9 +194,10 @@ interface PageProps {
 function State({ name, tab, rows, declared, catalog }: PageProps) {
   const tabs = rows ? tabsOf(rows) : [];
   const current = tabs.find((t) => t.id === tab) ?? (declared ? undefined : tabs[0]);
+  const selection = rows && selectionIn(rows.params); // it stays when the user goes to another tab
   const links = [
     ...(declared ? [{ name: "Summary", href: href(["states", name]), current: !current }] : []),
-    ...tabs.map((t) => ({ name: t.name, href: href(["states", name, t.id]), current: t === current })),
+    ...tabs.map((t) => ({ name: t.name, href: href(["states", name, t.id], selection), current: t === current })),
   ];
   return (
     <Page
