@@ -5,10 +5,12 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
 	"github.com/tridentd/tridentd/internal/operate/pgvalue"
 	"github.com/tridentd/tridentd/internal/runtime/query"
+	"github.com/tridentd/tridentd/state"
 )
 
 // texts spells rows with the encoders of PostgreSQL's protocol, so that they look the same as in psql.
@@ -51,25 +53,22 @@ func (t *texts) textOf(column int, v value.Value) value.Value {
 // storedTexts is the query.Texts of a table or a view.
 type storedTexts struct {
 	*texts
-	// asInput marks the columns of a table's primary key that hold sqlfunc.Input. Other keys hold sqlfunc.Output.
-	asInput []bool
+	columns []state.Column // as they are stored
 }
 
 // NewTexts returns the query.Texts of a table that has SQL types.
 func NewTexts(t *query.Table) query.Texts {
-	relation := relationOf(t)
-	declared := relation.Columns
+	declared := relationOf(t).Columns
+	columns := query.Columns(t.Schema)
 	var types []sqlfunc.Type
-	var asInput []bool
-	for _, c := range query.Columns(t.Schema) {
+	for _, c := range columns {
 		typ := sqltype.OfColumn(storedType(c)) // a table with duplicate rows has a key that is not declared
 		if i := slices.IndexFunc(declared, func(d sqlquery.Column) bool { return d.Name == c.Name }); i >= 0 {
 			typ = declared[i].Type
 		}
 		types = append(types, typ)
-		asInput = append(asInput, slices.Contains(relation.Key, c.Name) && storedType(c) == typ.Column())
 	}
-	return storedTexts{newTexts(types, sqlfunc.Locale{Zone: t.TimeZone()}), asInput}
+	return storedTexts{newTexts(types, sqlfunc.Locale{Zone: t.TimeZone()}), columns}
 }
 
 // TextOf implements query.TextOf.
@@ -108,7 +107,8 @@ func (t storedTexts) Parse(column int, text string) (v value.Value, err error) {
 	} else {
 		v, err = t.codec.Parse(text, typ)
 	}
-	if err != nil || t.asInput[column] {
+	// A view stores a date and a bytea as text, but a table does not.
+	if stored := storedType(t.columns[column]).Kind; err != nil || stored == vec.Time || stored == vec.Bytes {
 		return v, err
 	}
 	return sqlfunc.OutputValue(v, typ), nil

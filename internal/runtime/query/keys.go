@@ -163,7 +163,7 @@ func (r keyReader) literal(column int, text string) ([]value.Value, error) {
 
 // inSQL reads a text as the SQL type of a column, if it has one.
 func (r keyReader) inSQL(column int, text string) (_ value.Value, ok bool) {
-	if r.texts == nil {
+	if r.texts == nil || r.schema.Key[column].Type == "bytes" { // SQL would take the base64 of JSON for the bytes themselves
 		return value.Value{}, false
 	}
 	v, err := r.texts.Parse(column, text)

@@ -9,7 +9,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tridentd/tridentd/daemon"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
+	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/internal/test/e2e"
 	"github.com/tridentd/tridentd/state"
 )
@@ -107,6 +109,8 @@ func TestEveryPrintedPrimaryKeyFindsItsRow(t *testing.T) {
 		j.Put(fmt.Sprintf("t%d.jsonl", i), e2e.Lines(lines...))
 	}
 	j.Run(0)
+	j.Start()
+	j.Await("ready", func(st *server.Status) bool { return st.Ready })
 	for i, c := range columns {
 		table := fmt.Sprint("t", i)
 		for n, texts := range printedKeys(t, j, table, len(c.values)) {
@@ -150,6 +154,9 @@ func roundTrip(t *testing.T, columns []column, j *e2e.Job) {
 			for _, text := range texts {
 				checkQuery(t, j, c, view, text, n)
 			}
+			if isNull := n == len(c.values); n > 0 && (!isNull || i > 0) {
+				continue // explain copies the store, so it gets one value of each type and one null
+			}
 			// The key includes n if equal values of the type can have different texts.
 			key := []string{texts[0], strconv.Itoa(n)}[:len(schema.Key)]
 			var x struct{ Key, Current []any }
@@ -164,7 +171,7 @@ func roundTrip(t *testing.T, columns []column, j *e2e.Job) {
 func checkQuery(t *testing.T, j *e2e.Job, c column, name, text string, n int) {
 	t.Helper()
 	var rows []struct{ N int }
-	decode(t, output(t, j, "query", "--format", "json", "--", name, text), &rows)
+	decode(t, query(t, j, "json", name, text), &rows)
 	if len(rows) != 1 || rows[0].N != n {
 		t.Errorf("%s: query %q finds the rows %v, want only %d", c.typ, text, rows, n)
 	}
@@ -183,11 +190,11 @@ func printedKeys(t *testing.T, j *e2e.Job, view string, want int) map[int][]stri
 			all[n] = append(all[n], key)
 		}
 	}
-	for _, line := range strings.Split(strings.TrimSpace(output(t, j, "query", view)), "\n")[1:] {
+	for _, line := range strings.Split(strings.TrimSpace(query(t, j, "table", view)), "\n")[1:] {
 		end := strings.LastIndexByte(line, ' ')
 		add(strings.TrimSpace(line[:end]), line[end+1:])
 	}
-	lines, err := csv.NewReader(strings.NewReader(output(t, j, "query", "--format", "csv", view))).ReadAll()
+	lines, err := csv.NewReader(strings.NewReader(query(t, j, "csv", view))).ReadAll()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -195,7 +202,7 @@ func printedKeys(t *testing.T, j *e2e.Job, view string, want int) map[int][]stri
 		add(line[0], line[1])
 	}
 	var rows []struct{ K, N json.RawMessage }
-	decode(t, output(t, j, "query", "--format", "json", view), &rows)
+	decode(t, query(t, j, "json", view), &rows)
 	for _, row := range rows {
 		add(string(row.K), string(row.N))
 	}
@@ -203,6 +210,17 @@ func printedKeys(t *testing.T, j *e2e.Job, view string, want int) map[int][]stri
 		t.Fatalf("%s has the keys %v, want %d rows", view, all, want)
 	}
 	return all
+}
+
+// query runs that command on a running job. It does not pass the pipeline's file, which would take most of the time.
+func query(t *testing.T, j *e2e.Job, format string, args ...string) string {
+	t.Helper()
+	var out, errs e2e.LockedBuffer
+	args = append([]string{"query", "--data", j.Store(), "--format", format, "--"}, args...)
+	if code := daemon.Execute(t.Context(), args, &out, &errs); code != 0 {
+		t.Fatalf("%q: exit %d\n%s", args, code, errs.String())
+	}
+	return out.String()
 }
 
 func output(t *testing.T, j *e2e.Job, args ...string) string {
