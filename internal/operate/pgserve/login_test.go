@@ -2,6 +2,7 @@ package pgserve
 
 import (
 	"bytes"
+	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -59,7 +60,7 @@ func (w *world) secured() *api.Access {
 func (w *world) start(cfg api.Config) *api.Server {
 	cfg.Backend = w.backend
 	s := must(api.Start(cfg))
-	w.Cleanup(func() { w.check(s.Close(w.Context())) })
+	w.Cleanup(func() { w.check(s.Close(context.WithoutCancel(w.Context()))) }) // the test's context has ended by then
 	return s
 }
 
