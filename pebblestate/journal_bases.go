@@ -11,9 +11,6 @@ import (
 // A journal has no base snapshots, and a replay cannot cross a change of the plan or begin before the ledger. So each
 // copy of a journal makes its own bases. Only replays need them, so a failure is only logged.
 
-// maxCopyBases limits the number of base snapshots of a copy. Each keeps the SSTables that it links to on disk.
-const maxCopyBases = 3
-
 // baseCopy makes a base of a journal's copy, and removes those that are no longer needed.
 func (db *DB) baseCopy(ctx context.Context) {
 	first, last := db.Ledger()
@@ -21,14 +18,12 @@ func (db *DB) baseCopy(ctx context.Context) {
 	if last == 0 || db.Placement().Generation != 0 {
 		return
 	}
-	var bases []Base
 	_, err := db.MakeBase(ctx, time.Now())
 	if err == nil {
-		bases, err = db.Bases()
+		err = db.RemoveBases(first)
 	}
-	if len(bases) > 0 {
-		oldestKept := bases[max(len(bases)-maxCopyBases, 0)]
-		err = db.RemoveBases(max(oldestKept.Txid, first))
+	if err == nil {
+		err = ThinBases(db)
 	}
 	if err != nil && ctx.Err() == nil {
 		db.opts.Logger.Warn("a base snapshot could not be created, so a replay in this directory may have no beginning",

@@ -91,9 +91,9 @@ type Traced = replay.Traced
 // Trace calls yield, in txid order, for each batch up to o.To that changed the row with an encoded key.
 //
 // It reads the kept changes if the ledger has them, and otherwise replays from the last copy of the store before
-// o.From. It may therefore begin before o.From. It begins later if the ledger was trimmed, or the pipeline changed,
-// after o.From. o.Savepoint should restore the newest savepoint in its range. After an error, the result says which
-// batches were examined.
+// o.From. It may therefore begin before o.From. It begins later if the ledger was trimmed after o.From, or if a change
+// of the pipeline has affected the state. o.Savepoint should restore the newest savepoint in its range. After an error,
+// the result says which batches were examined.
 //
 // It skips the txids at which the state was incomplete, as while a table was suspended. The next complete txid has their
 // net change.

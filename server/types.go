@@ -37,7 +37,8 @@ type (
 	// Fields: State, Keys, ID, From, Before, Limit, Timeout, Text.
 	ExplainQuery = server.ExplainQuery
 	// Explanation is the history of one row.
-	// Fields: State, KeyColumns, Key, Columns, Txid, Current, Method, From, To, Total, Changes, Older, SQLTypes.
+	// Fields: State, KeyColumns, Key, Columns, Txid, Current, Method, From, To, Total, Changes, Older, Begins,
+	// SQLTypes.
 	Explanation = server.Explanation
 	// FailedView is a view that cannot be read, because its query fails on a row.
 	// Fields: Name, Rows, Row, Cause.

@@ -140,3 +140,27 @@ func (p *Plan) SourcesFor(d *Definition, states []string) (sources []string) {
 	}
 	return sources
 }
+
+// OperatorsOutside names the exchanges and persists that a run of only some states can skip. They could fail without the
+// sources that it does not read. needed has the owners of those states, and d is the plan's definition.
+func (p *Plan) OperatorsOutside(d *Definition, needed map[string]bool) (names []string) {
+	runs := map[string]bool{} // a step may have the name of a state, and both run if either is needed
+	note := func(name, stored string) {
+		names = append(names, name)
+		runs[name] = runs[name] || needed[d.Roles.Owner(stored)] || d.State(stored) == nil
+	}
+	for _, e := range p.Exchanges {
+		switch lookup, isLookup := e.Kind.(*Lookup); {
+		case e.Rows() != nil:
+			note(e.Name, e.Rows().Schema.Name)
+		case isLookup && lookup.Call == nil:
+			note(e.Name, lookup.State)
+		default:
+			runs[e.Name] = true
+		}
+	}
+	for _, persist := range p.Persists {
+		note(persist.Name, persist.Schema.Name)
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return runs[name] })
+}

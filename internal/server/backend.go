@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"errors"
+	"net/http"
 	"strings"
 	"time"
 
@@ -17,6 +18,9 @@ var ErrNotFound = errors.New("not found")
 
 // NotFound marks err as ErrNotFound without changing its message.
 func NotFound(err error) error { return &notFoundError{err} }
+
+// Gone marks err as that of a request for history which cannot be rebuilt any more.
+func Gone(err error) error { return &statusError{http.StatusGone, err} }
 
 type notFoundError struct{ error }
 

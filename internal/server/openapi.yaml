@@ -1547,6 +1547,7 @@ components:
         from_txid: {type: integer, description: The first batch examined; above to_txid if there was none}
         to_txid: {type: integer, description: The last batch examined; below txid if the timeout ended the search}
         total: {type: integer, description: How many of these batches changed the row}
+        begins: {type: string, description: Where the history begins and why; present if no batch before from_txid can be examined}
         older: {type: integer, description: How many of those changes are older than the listed ones}
         changes:
           type: array

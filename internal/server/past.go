@@ -55,6 +55,8 @@ type Explanation struct {
 	Total      int            `json:"total"`
 	Changes    []RowChange    `json:"changes"` // newest first
 	Older      int            `json:"older"`   // how many of Total are older than Changes
+	// Begins says where the state's history begins and why, if it begins just before From.
+	Begins string `json:"begins,omitempty"`
 	// SQLTypes has the types of KeyColumns and then of Columns, if ExplainQuery.Text has applied.
 	SQLTypes []string `json:"sql_types,omitempty"`
 }

@@ -57,7 +57,7 @@ func (f *filling) newReplay(ctx context.Context) (*pebblestate.DB, step, error) 
 	limited.Memory = f.env.Memory.Limit
 	// The ledger can have batches on which another view has run away.
 	limited.Skipped = f.skippedExchanges(runaway.Dispensable(f.Plan, f.r.Filled)...)
-	for _, name := range slices.Concat(f.Plan.UnneededCalls(scope.filled), scope.unneededOperators(f.Plan, &f.r.Change.Is)) {
+	for _, name := range slices.Concat(f.Plan.UnneededCalls(scope.filled), f.Plan.OperatorsOutside(&f.r.Change.Is, scope.needed)) {
 		limited.Skipped[name] = true
 	}
 	filler, err := replay.NewFiller(ctx, &limited, o, replay.Scope{Skipped: skipped, Early: f.r.EarlyTables}, replay.Filling{

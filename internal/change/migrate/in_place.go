@@ -22,9 +22,6 @@ import (
 	"github.com/tridentd/tridentd/state"
 )
 
-// keptBases is how many base snapshots a migration in place leaves. Each keeps the SSTables that it links to on disk.
-const keptBases = 3
-
 // FitsInPlace reports whether the command migrate or a start can do without a savepoint and a copy of the store. That is
 // so if all decisions are automatic, and the store is whole and needs no upgrade and no conversion.
 func FitsInPlace(ctx context.Context, p *plan.Plan, db *pebblestate.DB, o Options) (bool, error) {
@@ -212,14 +209,10 @@ func makeBase(ctx context.Context, db *pebblestate.DB) error {
 	return nil
 }
 
-// removeOldBases removes all but the newest keptBases base snapshots. The time that it takes grows with the number of
-// files that only the removed snapshots use.
+// removeOldBases calls pebblestate.ThinBases. The time that it takes grows with the number of files that only the
+// removed snapshots use.
 func (m *migration) removeOldBases() {
-	bases, err := m.db.Bases()
-	if err == nil && len(bases) > keptBases {
-		err = m.db.RemoveBases(bases[len(bases)-keptBases].Txid)
-	}
-	if err != nil {
+	if err := pebblestate.ThinBases(m.db); err != nil {
 		m.warnf("earlier base snapshots cannot be removed: %v", err)
 	}
 }

@@ -41,26 +41,3 @@ func (s *replayScope) unreadSources(p *plan.Plan) (names []string) {
 	}
 	return names
 }
-
-// unneededOperators names the exchanges and persists outside the scope. They could fail without the unread sources.
-func (s *replayScope) unneededOperators(p *plan.Plan, d *plan.Definition) (names []string) {
-	runs := map[string]bool{} // a step may have the name of a state, and both run if either is needed
-	note := func(name, stored string) {
-		names = append(names, name)
-		runs[name] = runs[name] || s.needed[d.Roles.Owner(stored)] || d.State(stored) == nil
-	}
-	for _, e := range p.Exchanges {
-		switch lookup, isLookup := e.Kind.(*plan.Lookup); {
-		case e.Rows() != nil:
-			note(e.Name, e.Rows().Schema.Name)
-		case isLookup && lookup.Call == nil:
-			note(e.Name, lookup.State)
-		default:
-			runs[e.Name] = true
-		}
-	}
-	for _, persist := range p.Persists {
-		note(persist.Name, persist.Schema.Name)
-	}
-	return slices.DeleteFunc(names, func(name string) bool { return runs[name] })
-}

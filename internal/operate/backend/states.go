@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/internal/runtime/query"
+	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -242,11 +243,19 @@ func (b *Backend) Diff(ctx context.Context, name string, from batch.Txid, to *ba
 		return err
 	}
 	o := datadir.DiffOptions{State: name, From: from, To: to, Timeout: server.MaxExplainTimeout + 30*time.Second}
-	return forClient(datadir.Diff(ctx, b.current().replays, o, w))
+	return forHistoryClient(datadir.Diff(ctx, b.current().replays, o, w))
 }
 
 // Explain implements server.Historian.
 func (b *Backend) Explain(ctx context.Context, q server.ExplainQuery) (server.Explanation, error) {
 	x, err := datadir.Explain(ctx, b.current().replays, q)
-	return x, forClient(err)
+	return x, forHistoryClient(err)
+}
+
+// forHistoryClient is forClient for a request about earlier txids. That those are out of reach is no fault of the server.
+func forHistoryClient(err error) error {
+	if code := batch.CodeOf(err); code == batch.CodePlanChanged || code == batch.CodeUnreplayable || replay.LostInput(err) != nil {
+		return server.Gone(err)
+	}
+	return forClient(err)
 }

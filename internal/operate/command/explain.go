@@ -130,9 +130,11 @@ func (c console) printExplanation(x *server.Explanation, format string) error {
 	if x.Method == "changes" {
 		how = "kept changes"
 	}
+	if x.Begins != "" {
+		fmt.Fprintln(c.err, x.Begins)
+	}
 	if x.From > x.To {
-		fmt.Fprintf(c.err, "no batch has committed since the ledger was last trimmed or the pipeline changed; at txid %d: %s\n",
-			x.Txid, now)
+		fmt.Fprintf(c.err, "no batch has committed since txid %d; at txid %d: %s\n", x.To, x.Txid, now)
 		return nil
 	}
 	fmt.Fprintf(c.err, "%s in txids %d to %d (%s); at txid %d: %s\n",

@@ -119,7 +119,7 @@ func (c *Call) Latest(ctx context.Context, t *Target, timeout time.Duration, w s
 
 // AsOf writes the answer as of an earlier txid to w.
 func (c *Call) AsOf(ctx context.Context, t *Target, at Moment, w server.RowWriter) error {
-	return t.asOf(ctx, at, func(h *history, snap *pebblestate.Snapshot) error {
+	return t.asOf(ctx, at, anyState, func(h *history, snap *pebblestate.Snapshot) error {
 		return c.offline(ctx, h.gate, h.db, snap, w)
 	})
 }

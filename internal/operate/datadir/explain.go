@@ -3,12 +3,9 @@ package datadir
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
-	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/op/view"
@@ -18,9 +15,6 @@ import (
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 )
-
-// explainBatches is how many of the last batches Explain examines at least, unless it is given a first txid.
-const explainBatches = 1000
 
 // Explain finds the batches that changed one row. If q.Timeout ends the search, the result covers the batches
 // examined until then.
@@ -69,7 +63,7 @@ func (h *history) explain(
 	}
 	x = server.Explanation{
 		State: schema.Name, KeyColumns: schema.Key, Key: server.CellsOf(keyValues),
-		Columns: query.Columns(schema)[len(schema.Key):], Txid: h.last, Method: "replay", Changes: []server.RowChange{},
+		Columns: query.Columns(schema)[len(schema.Key):], Txid: h.last, Changes: []server.RowChange{},
 	}
 	if rows.texts != nil {
 		x.SQLTypes = rows.texts.Types()
@@ -77,36 +71,9 @@ func (h *history) explain(
 	if x.Current, err = rows.values(key, current); err != nil {
 		return x, err
 	}
-	o := replay.Options{Store: h.db, From: q.From, MemoryLimit: h.MemoryLimit, Savepoint: h.restoreNewest}
-	if q.From == 0 && h.last > explainBatches {
-		o.From = h.last - explainBatches + 1
-	}
-	var steps []replay.RowStep // the last q.Limit
-	limited, cancel := context.WithTimeout(ctx, q.Timeout)
-	defer cancel()
-	traced, err := replay.Trace(limited, h.Plan, o, schema.Name, key, func(s replay.RowStep) {
-		if s.Txid >= q.From {
-			x.Total++
-		}
-		if s.Txid >= q.From && (q.Before == 0 || s.Txid < q.Before) {
-			x.Older++
-			steps = append(steps[max(0, len(steps)+1-q.Limit):], s)
-		}
-	})
-	x.From, x.To = max(traced.From, q.From), traced.To
-	_, different := errors.AsType[*replay.Different](err)
-	switch late := err != nil && !different && limited.Err() != nil && ctx.Err() == nil; {
-	case late && x.To < x.From:
-		remedy := "raise the timeout; scheduled savepoints or ledger.changes make the search shorter"
-		if h.Plan.Ledger.Changes {
-			remedy = "raise the timeout; scheduled savepoints make the search shorter"
-		}
-		return x, batch.NewError(batch.Transient, batch.CodeTimeout, "explain",
-			fmt.Errorf("the search did not reach txid %d within %s", x.From, q.Timeout), remedy)
-	case err != nil && !late:
+	steps, err := h.search(ctx, &x, q, key)
+	if err != nil {
 		return x, err
-	case traced.Kept:
-		x.Method = "changes"
 	}
 	defined := h.Plan.Define([]state.Schema{schema})
 	size, sources := 0, defined.SourcesOf(defined.States[0].Paths)
@@ -202,19 +169,4 @@ func (h *history) rowChange(ctx context.Context, rows rowCells, key []byte, s re
 	c.Before, errBefore = rows.values(key, s.Before)
 	c.After, errAfter = rows.values(key, s.After)
 	return c, cmp.Or(errBefore, errAfter)
-}
-
-// restoreNewest restores the newest savepoint of the store's history with a txid in [from, to] to dir, and reports
-// whether there is one.
-func (h *history) restoreNewest(ctx context.Context, from, to batch.Txid, dir string) (bool, error) {
-	all, _ := h.place.List(ctx) // without one, a replay starts earlier
-	for i := len(all) - 1; i >= 0; i-- {
-		if all[i].Txid < from || all[i].Txid > to {
-			continue
-		}
-		if ok, err := restoreOurs(ctx, h.db, h.place, &all[i], dir); ok || err != nil {
-			return ok, err
-		}
-	}
-	return false, nil
 }

@@ -21,7 +21,8 @@ import (
 	"github.com/tridentd/tridentd/savepoint"
 )
 
-// history rebuilds a store as of earlier txids. It replays the ledger from the nearest base snapshot or savepoint.
+// history rebuilds a store as of earlier txids. It begins at the nearest base snapshot or savepoint, and then applies the
+// ledger's kept changes or replays its batches.
 type history struct {
 	*Target
 	place savepoint.Place
@@ -29,6 +30,9 @@ type history struct {
 	gate  *query.ReadGate // for db and for the rebuilt stores
 	last  batch.Txid      // its last committed txid
 	tmp   string          // holds the rebuilt stores
+
+	scopes map[batch.Txid]*scope // of the stores that were rebuilt in part
+	kept   *keptStore            // the store that is being read, if it was rebuilt from kept changes
 }
 
 // withHistory calls f with the history of the target's store, and then removes what was rebuilt.
@@ -49,24 +53,50 @@ func (t *Target) withHistory(ctx context.Context, f func(*history) error) error 
 			return err
 		}
 		defer func() { err = errors.Join(err, remove()) }()
-		return f(&history{Target: t, place: place, db: db, gate: t.gate(ctx, db), last: snap.Txid, tmp: tmp})
+		h := &history{Target: t, place: place, db: db, last: snap.Txid, tmp: tmp, scopes: map[batch.Txid]*scope{}}
+		h.gate = query.NewReadGate(t.Plan, query.ReadGateOptions{Refusal: t.refusal(ctx, db), Check: h.checkRebuilt})
+		return f(h)
 	})
 }
 
-// at calls f with a snapshot of the store as of txid.
-func (h *history) at(ctx context.Context, txid batch.Txid, f func(*pebblestate.Snapshot) error) error {
+// at calls f with a snapshot of the store as of txid. state is the one that f reads, or anyState. f may call at again, for
+// the same state and a later txid.
+func (h *history) at(ctx context.Context, txid batch.Txid, state string, f func(*pebblestate.Snapshot) error) error {
 	switch {
 	case txid > h.last:
 		return cmdline.UsageErrorf("txid %d isn't committed: the last is %d", txid, h.last)
 	case txid == h.last:
 		return withSnapshot(h.db, f)
 	}
-	db, err := h.rebuild(ctx, txid)
+	switch err := h.continueKept(ctx, txid, state); {
+	case err == nil:
+		return withSnapshot(h.kept.db, f)
+	case !errors.Is(err, errNotKept):
+		return err
+	}
+	db, err := h.rebuild(ctx, txid, state)
 	if err != nil {
 		return err
 	}
 	defer db.Close() //nolint:errcheck // it is thrown away
+	defer func() { h.kept = nil }()
 	return withSnapshot(db, f)
+}
+
+// continueKept brings h.kept up to a later txid, which is quicker than to begin at a copy again.
+func (h *history) continueKept(ctx context.Context, txid batch.Txid, state string) error {
+	if h.kept == nil || state == anyState {
+		return errNotKept
+	}
+	s, err := h.scopeOf(ctx, state, h.kept.at, txid)
+	if err != nil {
+		return err
+	}
+	if err := h.kept.advance(ctx, txid, s.crosses()); err != nil {
+		return err
+	}
+	h.scopes[txid] = s
+	return nil
 }
 
 // refusedAt rewords the gate's refusal of an earlier txid, which no wait or repair will make readable. It returns other
@@ -81,44 +111,75 @@ func (h *history) refusedAt(txid batch.Txid, err error) error {
 }
 
 // rebuild builds and opens the store as of txid.
-func (h *history) rebuild(ctx context.Context, txid batch.Txid) (*pebblestate.DB, error) {
+func (h *history) rebuild(ctx context.Context, txid batch.Txid, state string) (*pebblestate.DB, error) {
 	dir := filepath.Join(h.tmp, txid.String())
 	if txid == 0 { // a replay would take 0 to mean the last txid
 		o := pebblestate.Options{Dir: dir, Pipeline: h.Plan.Name, Shards: h.db.Shards(), CreateIfMissing: true}
 		return pebblestate.Open(ctx, o)
 	}
-	base, err := h.build(ctx, txid, dir)
-	if err != nil {
-		if !h.trimmed(ctx, txid, dir) {
-			return nil, cmdline.UsageIfConfiguration(err)
-		}
+	db, err := h.build(ctx, txid, state, dir)
+	if err != nil && h.trimmed(ctx, txid, dir) {
 		return openOffline(ctx, dir)
+	}
+	return db, cmdline.UsageIfConfiguration(err)
+}
+
+// build creates the store as of txid in dir. If a copy of exactly that txid exists, build needs neither the input nor
+// the pipeline that produced it.
+func (h *history) build(ctx context.Context, txid batch.Txid, state, dir string) (*pebblestate.DB, error) {
+	base, err := h.base(ctx, txid, dir)
+	if err != nil {
+		return nil, err
 	}
 	if base == txid {
 		return openOffline(ctx, dir)
+	}
+	s, err := h.scopeOf(ctx, state, base, txid)
+	if err != nil {
+		return nil, err
+	}
+	if h.Plan.Ledger.Changes {
+		h.kept, err = h.fromKept(ctx, dir, base, txid, s)
+		if err == nil {
+			h.scopes[txid] = s
+			return h.kept.db, nil
+		}
+		if !errors.Is(err, errNotKept) {
+			return nil, err
+		}
+		if err := os.RemoveAll(dir); err != nil {
+			return nil, err
+		}
+		if base, err = h.base(ctx, base, dir); err != nil {
+			return nil, err
+		}
+	}
+	if s.isAffected {
+		return nil, h.tooEarly(ctx, state, txid)
+	}
+	return h.replay(ctx, dir, base, txid, s)
+}
+
+// replay brings the copy in dir from the txid base up to a later one, and opens it.
+func (h *history) replay(ctx context.Context, dir string, base, txid batch.Txid, s *scope) (*pebblestate.DB, error) {
+	o := replay.Options{
+		Store: h.db, Dir: dir, Scratch: true, Base: base > 0, To: txid, MemoryLimit: h.MemoryLimit,
+		SkipStates: h.db.Placement().Seeded, // see rollForward
+	}
+	if err := replay.Rebuild(ctx, h.Plan, o, s.edits, s.states); err != nil {
+		return nil, err
 	}
 	db, err := pebblestate.Open(ctx, pebblestate.Options{Dir: dir, Pipeline: h.Plan.Name, CacheBytes: offlineCache})
 	if err != nil {
 		return nil, err
 	}
-	if err := h.markChecked(ctx, db, base, txid); err != nil {
+	if err := h.markChecked(ctx, db, base, txid, s.states); err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
-	return db, nil
-}
-
-// build creates the store as of txid in dir, and returns the txid of the copy that it has begun with. If a copy of
-// exactly that txid exists, build needs neither the input nor the pipeline that produced it.
-func (h *history) build(ctx context.Context, txid batch.Txid, dir string) (batch.Txid, error) {
-	base, err := h.base(ctx, txid, dir)
-	if err != nil || base == txid {
-		return base, err
+	if s.edits.Any() {
+		h.scopes[txid] = s
 	}
-	_, err = replay.Verify(ctx, h.Plan, replay.Options{
-		Store: h.db, Dir: dir, Base: base > 0, To: txid, MemoryLimit: h.MemoryLimit,
-		SkipStates: h.db.Placement().Seeded, // see rollForward
-	})
-	return base, err
+	return db, nil
 }
 
 // trimmed restores the store's newest savepoint of exactly txid to dir, if the ledger no longer reaches back to txid.
@@ -145,16 +206,11 @@ func (h *history) trimmed(ctx context.Context, txid batch.Txid, dir string) bool
 // base restores the newest base snapshot or savepoint of this store's history up to txid to dir, and returns its txid,
 // or 0 if there is none. It skips unusable ones, because a replay can start earlier.
 func (h *history) base(ctx context.Context, txid batch.Txid, dir string) (batch.Txid, error) {
-	bases, err := h.db.Bases()
+	all, err := h.copies(ctx)
 	if err != nil {
 		return 0, err
 	}
-	var all []savepoint.Info // bases have no name; they are local, so they precede savepoints of the same txid
-	for _, b := range bases {
-		all = append(all, savepoint.Info{Txid: b.Txid})
-	}
-	saved, _ := h.place.List(ctx)
-	all = slices.DeleteFunc(append(all, saved...), func(i savepoint.Info) bool { return i.Txid > txid })
+	all = slices.DeleteFunc(all, func(i savepoint.Info) bool { return i.Txid > txid })
 	sorting.Stable(all, func(a, b savepoint.Info) int { return cmp.Compare(b.Txid, a.Txid) })
 	for _, info := range all {
 		if info.Name != "" {
@@ -169,6 +225,29 @@ func (h *history) base(ctx context.Context, txid batch.Txid, dir string) (batch.
 		}
 	}
 	return 0, nil
+}
+
+// copies lists the base snapshots, which have no name, followed by the savepoints. Bases come first because they are
+// local.
+func (h *history) copies(ctx context.Context) (all []savepoint.Info, _ error) {
+	bases, err := h.db.Bases()
+	for _, b := range bases {
+		all = append(all, savepoint.Info{Txid: b.Txid})
+	}
+	saved, _ := h.place.List(ctx) // a replay can start elsewhere
+	return append(all, saved...), err
+}
+
+// storedName returns the name under which the store has the rows that a reader has named, or else anyState.
+func (h *history) storedName(name string) (stored string) {
+	_ = withSnapshot(h.db, func(snap *pebblestate.Snapshot) error { // the read that follows reports an error
+		table, err := h.gate.Table(snap, name)
+		if err == nil && table.Stream == nil {
+			stored = table.Schema.Name
+		}
+		return err
+	})
+	return stored
 }
 
 // txidAt returns the last txid that had committed at the given time.

@@ -18,9 +18,10 @@ func (h *history) unchecked(ctx context.Context, db *pebblestate.DB, states ...s
 	return all, err
 }
 
-// markChecked tells a rebuilt store which generated columns the batches after its base, up to txid, have checked.
-func (h *history) markChecked(ctx context.Context, db *pebblestate.DB, base, txid batch.Txid) error {
-	tables, err := h.unchecked(ctx, db)
+// markChecked tells a rebuilt store which generated columns the batches after its base, up to txid, have checked. If
+// states are given, only the tables beneath those count.
+func (h *history) markChecked(ctx context.Context, db *pebblestate.DB, base, txid batch.Txid, states []string) error {
+	tables, err := h.unchecked(ctx, db, states...)
 	if err != nil {
 		return err
 	}

@@ -80,14 +80,18 @@ func (t *Target) warnIfEdited(ctx context.Context, db definition.Reader) {
 
 // gate returns the query.ReadGate for a store which no process has checked against the pipeline.
 func (t *Target) gate(ctx context.Context, db *pebblestate.DB) *query.ReadGate {
-	refusal := sync.OnceValue(func() error {
+	return query.NewReadGate(t.Plan, query.ReadGateOptions{Refusal: t.refusal(ctx, db)})
+}
+
+// refusal returns query.ReadGateOptions.Refusal for a store.
+func (t *Target) refusal(ctx context.Context, db *pebblestate.DB) func() error {
+	return sync.OnceValue(func() error {
 		facts, err := decide.Read(ctx, db, nil)
 		if err == nil {
 			_, err = decide.Unmigrated(facts, t.Plan, true)
 		}
 		return err
 	})
-	return query.NewReadGate(t.Plan, query.ReadGateOptions{Refusal: refusal})
 }
 
 // Ledger calls emit for the committed entries with txids in [from, to]. If to is 0, there is no upper bound.

@@ -185,9 +185,8 @@ func (r *restore) rollForward(ctx context.Context, dir string, to batch.Txid) er
 // replayInto replays the batches of the old store db up to a txid, into the restored store in dir.
 func (r *restore) replayInto(ctx context.Context, dir string, db *pebblestate.DB, to batch.Txid) error {
 	// The rows of a cluster may be what was lost, so only the digests of its batches are compared.
-	_, err := replay.Verify(ctx, r.Plan, replay.Options{
-		Store: db, Dir: dir, Base: true, To: to, MemoryLimit: r.MemoryLimit, SkipStates: db.Placement().Seeded,
-	})
+	o := replay.Options{Store: db, Dir: dir, Base: true, To: to, MemoryLimit: r.MemoryLimit, SkipStates: db.Placement().Seeded}
+	_, err := replay.Verify(ctx, r.Plan, o)
 	if batch.CodeOf(err) != batch.CodePlanChanged {
 		return err
 	}
@@ -198,7 +197,12 @@ func (r *restore) replayInto(ctx context.Context, dir string, db *pebblestate.DB
 	if err := os.RemoveAll(dir); err != nil {
 		return err
 	}
-	if _, err := (&history{Target: &r.Target, place: r.o.Place, db: db}).build(ctx, to, dir); err != nil {
+	base, err := (&history{Target: &r.Target, place: r.o.Place, db: db}).base(ctx, to, dir)
+	if err == nil && base < to {
+		o.Base = base > 0
+		_, err = replay.Verify(ctx, r.Plan, o)
+	}
+	if err != nil {
 		return err
 	}
 	r.notef("the pipeline has changed since savepoint %s: txid %d is made from the last copy of the store up to it", r.from.Name, to)

@@ -27,7 +27,8 @@ func SQL(ctx context.Context, t *Target, at *Moment, q server.SQLQuery, w server
 		}, w)
 	}
 	if at != nil {
-		return t.asOf(ctx, *at, func(h *history, snap *pebblestate.Snapshot) error { return offline(h.gate, snap) })
+		read := func(h *history, snap *pebblestate.Snapshot) error { return offline(h.gate, snap) }
+		return t.asOf(ctx, *at, anyState, read)
 	}
 	return askOrRead(ctx, t.Dir, forRows(w, func(c *server.Client, w server.RowWriter) error {
 		return c.SQL(ctx, q, w)

@@ -3,7 +3,6 @@ package datadir
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -24,22 +23,23 @@ type Moment struct {
 	Time *time.Time // if set, it selects the last txid that had committed by then, and Txid is ignored
 }
 
-// asOf calls f with a snapshot of the store at a moment.
-func (t *Target) asOf(ctx context.Context, at Moment, f func(*history, *pebblestate.Snapshot) error) error {
+// asOf calls f with a snapshot of the store at a moment. name is what f reads, or anyState.
+func (t *Target) asOf(ctx context.Context, at Moment, name string, f func(*history, *pebblestate.Snapshot) error) error {
 	return t.withHistory(ctx, func(h *history) (err error) {
 		if at.Time != nil {
 			if at.Txid, err = h.txidAt(ctx, *at.Time); err != nil {
 				return err
 			}
 		}
-		return h.at(ctx, at.Txid, func(snap *pebblestate.Snapshot) error { return h.refusedAt(at.Txid, f(h, snap)) })
+		read := func(snap *pebblestate.Snapshot) error { return h.refusedAt(at.Txid, f(h, snap)) }
+		return h.at(ctx, at.Txid, h.storedName(name), read)
 	})
 }
 
 // QueryAsOf is like Query for an earlier txid. A state that was added later has no rows, unless it is a table or a view in
 // SQL, which stands for all input.
 func QueryAsOf(ctx context.Context, t *Target, at Moment, name string, keys []string, w server.RowWriter) error {
-	return t.asOf(ctx, at, func(h *history, then *pebblestate.Snapshot) error {
+	return t.asOf(ctx, at, name, func(h *history, then *pebblestate.Snapshot) error {
 		table, err := h.gate.Table(then, name)
 		if err == nil {
 			return table.Write(ctx, keys, w)
@@ -104,18 +104,13 @@ func (h *history) diff(ctx context.Context, o DiffOptions, w server.RowWriter) e
 	if to < o.From {
 		return cmdline.UsageErrorf("txid %d is after txid %d", o.From, to)
 	}
-	err := h.withKept(ctx, o.State, o.From, to, func(was, now *pebblestate.Snapshot) error {
-		return h.writeChanges(ctx, was, now, o.State, w)
-	})
-	if !errors.Is(err, errNotKept) {
-		return err
-	}
-	return h.at(ctx, o.From, func(was *pebblestate.Snapshot) error {
+	stored := h.storedName(o.State)
+	return h.at(ctx, o.From, stored, func(was *pebblestate.Snapshot) error {
 		write := func(now *pebblestate.Snapshot) error { return h.writeChanges(ctx, was, now, o.State, w) }
 		if to == o.From {
 			return write(was)
 		}
-		return h.at(ctx, to, write)
+		return h.at(ctx, to, stored, write)
 	})
 }
 

@@ -62,6 +62,8 @@ type DriveOptions struct {
 	// From is the first batch whose results must match its entry. Earlier batches are compared too, but a difference is
 	// only reported. The input of every batch must match.
 	From batch.Txid
+	// Compares, if set, restricts the comparison of results to the writes to some states.
+	Compares func(state string) bool
 	// AnyInput accepts the records that the ranges hold now, even if they differ from the recorded input. The entries
 	// then have no chain.
 	AnyInput bool
@@ -220,8 +222,9 @@ func (d *driver) redo(ctx context.Context, e *txstate.Entry, was uint64) error {
 	if err := d.commit(ctx); err != nil {
 		return err
 	}
-	diff, err := d.x.redo(ctx, e, d.chain(was), e.Txid >= d.o.From)
-	if err != nil {
+	comparesChain := d.o.Compares == nil
+	diff, err := d.x.redo(ctx, e, d.chain(was), comparesChain && e.Txid >= d.o.From)
+	if err != nil || !comparesChain {
 		return err
 	}
 	return d.ends(diff)
@@ -240,7 +243,7 @@ func (d *driver) compare(ctx context.Context) error {
 	if r.err != nil {
 		return r.err
 	}
-	diff := verify.Entry(x.ledgerEntry(r.res), r.e, d.chain(r.was))
+	diff := d.difference(x.ledgerEntry(r.res), r)
 	switch {
 	case diff != nil && r.kept != nil:
 		diff.Keys = r.kept.Keys
@@ -262,6 +265,14 @@ func (d *driver) compare(ctx context.Context) error {
 		return nil
 	}
 	return d.commit(ctx)
+}
+
+// difference compares the entry of a computed batch with its recorded one.
+func (d *driver) difference(got *txstate.Entry, r *driven) *verify.Difference {
+	if d.o.Compares != nil {
+		return verify.States(got, r.e, d.o.Compares)
+	}
+	return verify.Entry(got, r.e, d.chain(r.was))
 }
 
 // commit writes the batches that have matched their entries.

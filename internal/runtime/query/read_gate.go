@@ -28,6 +28,9 @@ type ReadGateOptions struct {
 	// Refusal returns the error with which a run of the reader's pipeline would refuse the store, or nil. It names the
 	// migration, so readers get it for a state that the store has not computed.
 	Refusal func() error
+	// Check, if set, returns an error for a state that is not valid in a snapshot. It is for stores that were rebuilt in
+	// part.
+	Check func(ctx context.Context, snap *pebblestate.Snapshot, state string) error
 	// Running is set by a run whose pipeline has a later plan.Import than the store. It is the same file with the
 	// store's import.
 	Running *plan.Plan

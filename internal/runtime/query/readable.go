@@ -19,6 +19,13 @@ import (
 // suspended, that no row fails, and that their totals have rows. Every way of reading results calls it, on the snapshot
 // that it reads.
 func (a *Answers) CheckReadable(ctx context.Context, snap *pebblestate.Snapshot, states ...string) error {
+	if check := a.gate.options.Check; check != nil {
+		for _, name := range states {
+			if err := check(ctx, snap, name); err != nil {
+				return err
+			}
+		}
+	}
 	if err := a.checkVersion(plandiff.AsStored, states); err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/aggcell"
+	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/scratch"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/change/plandiff"
@@ -61,7 +62,7 @@ func Input(ctx context.Context, p *plan.Plan, o Options, yield func(p batch.Part
 				return nil
 			})
 			if err != nil {
-				return err
+				return adviseLostInput(err, phrase.Plain(restoreInput))
 			}
 			for k := range recs {
 				if err := yield(e.Ranges[i].Partition, &recs[k]); err != nil {
@@ -181,7 +182,7 @@ func Writes(ctx context.Context, p *plan.Plan, o Options, yield func(Write) erro
 	drive := func(first, last batch.Txid) (*pebblestate.Snapshot, error) {
 		d, err := r.drive(ctx, db, first, last, r.o.To+1)
 		if err != nil {
-			return nil, err
+			return nil, adviseLostInput(err, remedyLostHistory)
 		}
 		if d != nil && from.Different == nil {
 			from.Different = r.describe(ctx, d)

@@ -146,6 +146,7 @@ type run struct {
 	outline outline
 	// allCopies makes every operator keep a copy, so that a migration can combine the new states with kept ones.
 	allCopies bool
+	focus     *focus           // nil if the run computes and compares everything
 	pace      *pace            // caps the watermarks of a fill; may be nil
 	clocks    map[string]int64 // a fill's exec.Overrides.Clocks; may be nil
 	input     *input           // nil unless Filling.FromInput is set
@@ -224,6 +225,9 @@ func (r *run) begin(ctx context.Context, db *pebblestate.DB) error {
 				fmt.Errorf("the ledger begins at txid %d, and the replay would begin at txid %d: the entries between them have been trimmed", e.Txid, next), remedyTrimmed)
 		}
 		next++
+		if r.translate != nil {
+			r.translate(&e)
+		}
 		r.outline.take(&e, r.o.From)
 	}
 	if next <= r.o.To {
@@ -359,6 +363,10 @@ func (r *run) drive(ctx context.Context, db *pebblestate.DB, first, last, from b
 		if txid >= from {
 			r.adopted++
 		}
+	}
+	if r.focus != nil {
+		o.Compares = r.focus.compares
+		o.Kept = nil
 	}
 	if r.input != nil {
 		entries, n = r.input.withSynthetic(entries), n+r.input.batches()

@@ -15,14 +15,28 @@ import (
 // A replay runs the batches before Options.From to build the state. Where their input is gone, as it usually is after
 // an offset reset, it starts at a later copy of the store instead. A reset leaves a base snapshot for that purpose.
 
-// lostInput returns the error in err's chain that says that a batch's input can no longer be read, or nil.
-func lostInput(err error) *batch.Error {
+// LostInput returns the error in err's chain that says that input can no longer be read, or nil. Its Txid is 0 if the
+// source could not even be opened.
+func LostInput(err error) *batch.Error {
 	e, ok := errors.AsType[*batch.Error](err)
-	if !ok || e.Txid == 0 || e.Partition == (batch.Partition{}) || !isLoss(e.Code) {
+	if !ok || e.Partition == (batch.Partition{}) || !isLoss(e.Code) {
 		return nil
 	}
 	return e
 }
+
+// adviseLostInput replaces the remedy of a LostInput for a reader of history. That of the source is meant for a batch
+// that has not committed.
+func adviseLostInput(err error, remedy phrase.Phrase) error {
+	if lost := LostInput(err); lost != nil {
+		*lost = *phrase.Advise(lost, remedy)
+	}
+	return err
+}
+
+const restoreInput = "restore the input as it was"
+
+var remedyLostHistory = phrase.Of("%s; %s", restoreInput, remedyKeepChanges)
 
 // isLoss reports whether a source gives a code for records that it no longer has.
 func isLoss(code batch.Code) bool {
@@ -41,8 +55,8 @@ func (r *run) verifyPastLostInput(ctx context.Context, resumed bool) (Report, er
 	for {
 		rep, err := r.verify(ctx)
 		rep.Skipped = skipped
-		lost := lostInput(err)
-		if lost == nil || resumed {
+		lost := LostInput(err)
+		if lost == nil || lost.Txid == 0 || resumed {
 			return rep, err
 		}
 		bases, berr := r.bases(r.o.To)
@@ -86,10 +100,9 @@ func (r *run) restartAfter(ctx context.Context, txid batch.Txid, bases []pebbles
 
 // remedyLostInput says which batches up to txid to can still be verified. bases are those after the lost input.
 func remedyLostInput(bases []pebblestate.Base, to batch.Txid) phrase.Phrase {
-	const restore = "restore the input as it was"
 	if len(bases) == 0 || bases[0].Txid >= to {
 		return phrase.Of("%s; or create a savepoint %s, and verify the batches after it with %s",
-			restore, cmdline.CreateSavepoint.By(), cmdline.From)
+			restoreInput, cmdline.CreateSavepoint.By(), cmdline.From)
 	}
-	return phrase.Of("%s, or verify the later batches %s", restore, cmdline.Verify.With(cmdline.From.Set(bases[0].Txid+1)).By())
+	return phrase.Of("%s, or verify the later batches %s", restoreInput, cmdline.Verify.With(cmdline.From.Set(bases[0].Txid+1)).By())
 }

@@ -22,15 +22,31 @@ func (r *run) openStore(ctx context.Context) (*pebblestate.DB, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, err := r.withCopies(ctx, db)
-	if err == nil && r.o.Base { // otherwise the store is empty, or is refused
-		err = convert.Store(ctx, db, p, nil, r.o.Logger)
-	}
-	if err != nil {
+	if err := r.fit(ctx, db); err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
-	r.plan = p
 	return db, nil
+}
+
+// fit adapts the plan and the store at which the run begins to each other.
+func (r *run) fit(ctx context.Context, db *pebblestate.DB) error {
+	if _, base := db.Ledger(); r.focus != nil && !r.focus.anyAfter(base) { // then everything can be compared
+		r.focus = nil
+	}
+	if r.focus != nil {
+		if err := r.narrow(ctx, db); err != nil {
+			return err
+		}
+	}
+	p, err := r.withCopies(ctx, db)
+	if err != nil {
+		return err
+	}
+	r.plan = p
+	if !r.o.Base { // the store is empty, or is refused
+		return nil
+	}
+	return convert.Store(ctx, db, p, nil, r.o.Logger)
 }
 
 // withCopies returns the plan with the input copies (plan.Copy) that it needs to run on db, the store at which the

@@ -32,9 +32,9 @@ type Traced struct {
 // Trace calls yield, in txid order, for each batch up to o.To that changed the row with an encoded key.
 //
 // It reads the kept changes if the ledger has them, and otherwise replays from the last copy of the store before
-// o.From. It may therefore begin before o.From. It begins later if the ledger was trimmed, or the pipeline changed,
-// after o.From. o.Savepoint should restore the newest savepoint in its range. After an error the result says how far
-// Trace came.
+// o.From. It may therefore begin before o.From. It begins later if the ledger was trimmed after o.From, or if a change
+// of the pipeline has affected the state. o.Savepoint should restore the newest savepoint in its range. After an error
+// the result says how far Trace came.
 //
 // It skips the txids at which the state was incomplete, as while a table was suspended. The next complete txid has their
 // net change.
@@ -118,11 +118,42 @@ func (t *tracer) trace(ctx context.Context, gate *query.ReadGate) (err error) {
 			}
 		}
 	}
+	err = t.replay(ctx, db)
+	return errors.Join(failed, err)
+}
+
+// replay runs the batches after the base.
+func (t *tracer) replay(ctx context.Context, db *pebblestate.DB) error {
+	if t.focus != nil {
+		_, err := t.drive(ctx, db, t.base+1, t.o.To, t.base+1)
+		return t.focus.explain(err)
+	}
 	different, err := t.drive(ctx, db, t.base+1, t.o.To, t.o.To+1)
 	if different != nil {
 		return t.describe(ctx, different)
 	}
-	return errors.Join(failed, err)
+	return adviseLostInput(err, remedyLostHistory)
+}
+
+// reachBack lets the trace begin before a stretch of the run's plan, if the changes before that have left the state alone.
+func (t *tracer) reachBack(ctx context.Context, s *stretch) error {
+	if s.since == nil {
+		return nil
+	}
+	edits, err := t.readEdits(ctx, 0, s.last)
+	if err != nil {
+		return err
+	}
+	name := t.rows[0].State
+	first := s.held
+	if last := edits.Last(name); last != nil {
+		first = last.Txid + 1
+	}
+	if first < t.first {
+		t.first = first
+		t.focus = edits.focusOn(name)
+	}
+	return nil
 }
 
 // beginNear restores the last base snapshot or savepoint before Options.From. If the replay can start neither there nor
@@ -135,6 +166,9 @@ func (t *tracer) beginNear(ctx context.Context) error {
 	t.o.To = s.last
 	t.since = s.since
 	t.first = max(s.first, s.held)
+	if err := t.reachBack(ctx, &s); err != nil {
+		return err
+	}
 	t.o.From = max(min(t.o.From, t.o.To), t.first)
 	bases, err := t.bases(t.o.To)
 	if err != nil {

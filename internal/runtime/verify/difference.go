@@ -43,24 +43,8 @@ func Entry(got, want *txstate.Entry, before uint64) *Difference {
 			return diff("sink "+name, w, g)
 		}
 	}
-	inState := func(name, was, now string) *Difference {
-		return &Difference{Txid: got.Txid, What: "state " + name, State: name, Want: was, Got: now}
-	}
-	digests := map[string]txstate.StateDigest{}
-	for _, s := range got.States {
-		digests[s.State] = s
-	}
-	for _, w := range want.States {
-		g, ok := digests[w.State]
-		if !ok || g != w {
-			return inState(w.State, fmt.Sprintf("%d writes, digest %016x", w.Writes, w.Digest), fmt.Sprintf("%d writes, digest %016x", g.Writes, g.Digest))
-		}
-		delete(digests, w.State)
-	}
-	for _, s := range got.States {
-		if _, extra := digests[s.State]; extra {
-			return inState(s.State, "no write", fmt.Sprintf("%d writes", s.Writes))
-		}
+	if d := States(got, want, func(string) bool { return true }); d != nil {
+		return d
 	}
 	if want.Counts.Filtered == txstate.Uncounted {
 		got.Counts.Filtered = txstate.Uncounted
@@ -70,6 +54,32 @@ func Entry(got, want *txstate.Entry, before uint64) *Difference {
 	}
 	if chain := compute.Chain(before, got); chain != want.Chain {
 		return diff("chain", fmt.Sprintf("%016x", want.Chain), fmt.Sprintf("%016x", chain))
+	}
+	return nil
+}
+
+// States compares what a recomputed batch and the recorded one have written to some states.
+func States(got, want *txstate.Entry, compares func(state string) bool) *Difference {
+	inState := func(name, was, now string) *Difference {
+		return &Difference{Txid: got.Txid, What: "state " + name, State: name, Want: was, Got: now}
+	}
+	digests := map[string]txstate.StateDigest{}
+	for _, s := range got.States {
+		if compares(s.State) {
+			digests[s.State] = s
+		}
+	}
+	for _, w := range want.States {
+		g, ok := digests[w.State]
+		if compares(w.State) && (!ok || g != w) {
+			return inState(w.State, fmt.Sprintf("%d writes, digest %016x", w.Writes, w.Digest), fmt.Sprintf("%d writes, digest %016x", g.Writes, g.Digest))
+		}
+		delete(digests, w.State)
+	}
+	for _, s := range got.States {
+		if _, extra := digests[s.State]; extra {
+			return inState(s.State, "no write", fmt.Sprintf("%d writes", s.Writes))
+		}
 	}
 	return nil
 }

@@ -2,7 +2,7 @@ import { useMemo } from "preact/hooks";
 import { useQuery } from "../api/hooks";
 import { api } from "../api/routes";
 import type { Explanation, StateSchema } from "../api/schema";
-import { epochSeconds, integer, plural, precise, preciseTime } from "../lib/format";
+import { epochSeconds, integer, plural, precise, preciseTime, sentence } from "../lib/format";
 import { href, navigate } from "../lib/route";
 import { isNumeric, keyText, valueNumber } from "../lib/value";
 import { Chart } from "../ui/Chart";
@@ -119,6 +119,7 @@ function History({ row, params }: { row: Explanation; params: URLSearchParams })
   const { current, changes } = row;
   const columns = row.columns ?? [];
   const method = row.method === "changes" ? "from the kept changes" : "recomputed by a replay";
+  const hasBatches = row.from_txid <= row.to_txid;
   return (
     <>
       {row.to_txid < row.txid && (
@@ -145,10 +146,19 @@ function History({ row, params }: { row: Explanation; params: URLSearchParams })
         <Notice tone="info" title={`There is no row with this key at txid ${row.txid}`} />
       )}
       <Trends row={row} />
-      <Card title={plural(row.total, "change")} note={`In txids ${row.from_txid} to ${row.to_txid}, ${method}.`}>
+      {row.begins && <Notice tone="info" title={sentence(row.begins)} />}
+      <Card
+        title={plural(row.total, "change")}
+        note={hasBatches ? `In txids ${row.from_txid} to ${row.to_txid}, ${method}.` : undefined}
+      >
         {changes.length === 0 ? (
-          <Empty icon="explain" title="None of these batches changed the row">
-            {row.from_txid > 1 && "Enter an earlier txid to look further back."}
+          <Empty
+            icon="explain"
+            title={
+              hasBatches ? "None of these batches changed the row" : `No batch has committed since txid ${row.to_txid}`
+            }
+          >
+            {row.from_txid > 1 && !row.begins && "Enter an earlier txid to look further back."}
           </Empty>
         ) : (
           <Table
