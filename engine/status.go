@@ -191,7 +191,8 @@ type MirrorFailures = run.MirrorFailures
 //	Base        batch.Txid  the txid after which the earliest replay can start; 0 while nothing is trimmed
 //	Bytes       int64       the size of entries and kept changes in SSTables
 //	HeldFor     string      the savepoint that keeps entries beyond the retention limits; empty if there is none
-//	ReplayFrom  batch.Txid  the first batch that this version can replay without a savepoint; 0 if that is unknown
+//	ReplayFrom  batch.Txid  the first batch that this version can replay from the input that the sources still have,
+//	                        without a savepoint; 0 if none is known
 //	ReplaySince time.Time   the commit time at which that replay starts
 type LedgerStatus = run.LedgerStatus
 

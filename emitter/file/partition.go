@@ -188,6 +188,9 @@ func (f *partition) ack(n int64) {
 func (f *partition) status() emitter.Status {
 	s := emitter.Status{Partition: f.id, End: -1, LogEnd: -1, Start: 0, Err: cmp.Or(f.failed, f.trouble, f.stalled, f.unseen)}
 	s.FoundEnd = f.foundEnd
+	if f.gone {
+		s.Start = f.acked
+	}
 	switch {
 	case f.failed != nil || f.stalled != nil:
 		s.End = max(f.next+1, f.counted) // the record at the error exists, although it cannot be read

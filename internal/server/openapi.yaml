@@ -892,7 +892,7 @@ components:
             base_txid: {type: integer}
             bytes: {type: integer}
             held_for: {type: string}
-            replay_from_txid: {type: integer, description: The first batch that this version can replay without a savepoint}
+            replay_from_txid: {type: integer, description: The first batch that this version can replay from the remaining input and without a savepoint}
             replay_since: {type: string, format: date-time}
         rejected:
           description: The rows that this process has rejected, the most frequent cause first

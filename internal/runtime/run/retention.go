@@ -49,8 +49,9 @@ type retention struct {
 	every  time.Duration    // the least time between two bases
 	made   time.Time        // when the last base was made
 	// held lists, by txid, the savepoints that need entries before keep.
-	held func(v *ledgerView, keep batch.Txid) ([]holder, error)
-	seen LedgerStatus // as of the last pass
+	held  func(v *ledgerView, keep batch.Txid) ([]holder, error)
+	seen  LedgerStatus // as of the last pass
+	reach replayReach
 	// baseBegun is called, perhaps repeatedly, once the next batch no longer has to wait for a base to begin.
 	baseBegun func()
 	// unchanged is the range of the ledger in which searchChange has last found nothing.
@@ -157,7 +158,7 @@ func (r *retention) pass(ctx context.Context, db *pebblestate.DB) error {
 	if len(begin) > 0 {
 		seen.Base = begin[0]
 	}
-	if seen.ReplayFrom, seen.ReplaySince, err = v.reach(begin); err != nil {
+	if seen.ReplayFrom, seen.ReplaySince, err = r.reach.find(v, begin); err != nil {
 		return errors.Join(unknown, err)
 	}
 	if seen.Bytes, err = db.LedgerBytes(v.first); err == nil {
@@ -366,31 +367,6 @@ func (r *retention) searchChange(v *ledgerView, base batch.Txid) (bool, error) {
 	r.unchanged.base = base
 	r.unchanged.last = v.last
 	return false, nil
-}
-
-// reach returns the first batch that the latest plan can replay, and the time at which that replay starts. starts has
-// the txids after which a replay can begin, in ascending order. A replay does not cross a change of the plan.
-func (v *ledgerView) reach(starts []batch.Txid) (from batch.Txid, since time.Time, _ error) {
-	last, err := v.entry(v.last)
-	if err != nil {
-		return 0, since, err
-	}
-	for _, txid := range slices.Backward(starts) {
-		start, err := v.entry(max(txid, 1))
-		if err != nil {
-			return 0, since, err
-		}
-		next, err := v.entry(min(txid+1, v.last))
-		if err != nil || plansDiffer(next, last) {
-			return from, since, err
-		}
-		from = txid + 1
-		since = start.Committed
-		if len(start.Migrated) > 0 || plansDiffer(start, last) {
-			break
-		}
-	}
-	return from, since, nil
 }
 
 // plansDiffer reports whether two entries are known to have different plans.

@@ -127,7 +127,7 @@ type LedgerStatus struct {
 	Bytes   int64
 	HeldFor string // the savepoint that keeps entries beyond the retention limits
 
-	ReplayFrom  batch.Txid // the first batch that the current plan can replay; 0 if that is unknown
+	ReplayFrom  batch.Txid // the first batch that the current plan can replay from the remaining input; 0 if none is known
 	ReplaySince time.Time  // the commit time at which that replay starts
 }
 

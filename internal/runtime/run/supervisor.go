@@ -82,7 +82,7 @@ func newSupervisor(cfg Config) *Supervisor {
 		Plan: cfg.Plan, Logger: s.log, Now: time.Now, Bounded: cfg.UntilCaughtUp, Locate: s.locate,
 	})
 	s.store = newStore(&s.cfg, s.log)
-	s.trimmer = &trimmer{plan: func() *plan.Plan { return s.Plan() }, store: s.store, log: s.log}
+	s.trimmer = &trimmer{plan: func() *plan.Plan { return s.Plan() }, input: s.heldInput, store: s.store, log: s.log}
 	return s
 }
 

@@ -19,6 +19,7 @@ const trimEvery = 5 * time.Second
 // trimmer applies the ledger's retention in a goroutine of the current term. No commit does any of this work.
 type trimmer struct {
 	plan   func() *plan.Plan // returns the current plan
+	input  func() heldInput
 	store  *Store
 	log    hclog.Logger
 	status atomic.Pointer[LedgerStatus] // nil until a pass has seen an entry
@@ -58,7 +59,7 @@ func (t *trimmer) start(ctx context.Context, hurry <-chan struct{}) (stop func(f
 func (t *trimmer) run(ctx context.Context, last <-chan struct{}, begun func()) {
 	r := &retention{
 		limits: ledgerBounds(t.plan().Ledger), log: t.log, now: time.Now, every: baseEvery,
-		held: newHoldings(t.plan(), t.store.Dir(), t.log).needing, baseBegun: begun,
+		held: newHoldings(t.plan(), t.store.Dir(), t.log).needing, baseBegun: begun, reach: replayReach{input: t.input},
 	}
 	tick := time.NewTicker(trimEvery)
 	defer tick.Stop()
