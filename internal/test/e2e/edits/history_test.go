@@ -158,12 +158,16 @@ func (c *chronicle) checkQueries(view string) {
 	}
 }
 
+func explanationOf(j *e2e.Job, view, key string) (x server.Explanation) {
+	if err := json.Unmarshal([]byte(j.Succeeds("explain", view, key, "--format", "json")), &x); err != nil {
+		j.T.Fatal(err)
+	}
+	return x
+}
+
 // checkExplanation compares the changes of c0's revenue with the rows that were seen.
 func (c *chronicle) checkExplanation() {
-	var x server.Explanation
-	if err := json.Unmarshal([]byte(c.Succeeds("explain", "revenue", "c0", "--format", "json")), &x); err != nil {
-		c.T.Fatal(err)
-	}
+	x := explanationOf(c.Job, "revenue", "c0")
 	if x.From != 1 || x.Begins != "" || (x.Method == "changes") != c.keeps {
 		c.T.Errorf("explain begins at txid %d (%s), by the method %s", x.From, x.Begins, x.Method)
 	}

@@ -1,0 +1,145 @@
+package edits
+
+import (
+	"fmt"
+	"net/http"
+	"path/filepath"
+	"testing"
+
+	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/codec"
+	fileemitter "github.com/tridentd/tridentd/emitter/file"
+	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/server"
+	"github.com/tridentd/tridentd/internal/test/e2e"
+)
+
+// sales has run three batches. Each has read one order of the shop a, from a file of its own.
+func sales(t *testing.T, settings string) *e2e.Job {
+	t.Parallel()
+	j := e2e.SQLJob(t, "SET migration.auto = true;"+settings+`
+CREATE TABLE orders (shop text, amount int) WITH (connector = 'file', paths = 'orders*.jsonl', format = 'json');
+`+e2e.RevenueView+"\n")
+	for n := range 3 {
+		sell(j, n+1)
+	}
+	return j
+}
+
+func sell(j *e2e.Job, amount int) {
+	j.Put(fmt.Sprintf("orders%d.jsonl", amount), fmt.Sprintf(`{"shop":"a","amount":%d}`+"\n", amount))
+	j.Run(0)
+}
+
+func addSmall(j *e2e.Job) {
+	j.Add("CREATE MATERIALIZED VIEW small AS SELECT shop, count(*) AS n FROM orders WHERE amount < 9 GROUP BY shop;")
+	j.Run(0)
+}
+
+func TestAnEditedViewSaysWhereItsHistoryBegins(t *testing.T) {
+	j := sales(t, "")
+	addSmall(j)
+	j.Tells(j.Succeeds("explain", "small", "a"), "the history of view small begins at txid 4, where it was added",
+		"no batch has committed since txid 4")
+	sell(j, 4)
+	j.Add("CREATE MATERIALIZED VIEW shops AS SELECT count(*) AS n FROM small;")
+	j.Run(0)
+	j.Replace("amount < 9", "amount < 8")
+	j.Run(0)
+	j.Tells(j.Succeeds("explain", "small", "a"), "begins at txid 7, where it was edited")
+	j.Tells(j.ExitsWith(1, "query", "--sql", "SELECT * FROM revenue, small", "--at-txid", "2"),
+		"txid 2 is too early: the history of view small begins at txid 7", "choose txid 7 or a later one")
+	j.Succeeds("migrate", "--rebuild", "revenue")
+	j.Tells(j.Succeeds("explain", "revenue", "a"), "begins at txid 8, where it was computed again")
+	j.Tells(j.Succeeds("query", "revenue", "--at-txid", "2", "--format", "csv"), "a,3\n")
+
+	daemon := j.Spawn("run", "--listen", "127.0.0.1:0")
+	daemon.Becomes("ready", func(st *server.Status) bool { return st.Ready })
+	status, body := daemon.Get("/api/v1/states/small/diff?from=1")
+	if status != http.StatusGone {
+		t.Errorf("a comparison from before the view was added has the status %d: %s", status, body)
+	}
+	j.Tells(body, "the history of view small begins at txid 7")
+}
+
+func TestManyEditsDoNotShortenTheHistoryOfATrimmedLedger(t *testing.T) {
+	const limit = "SET ledger.retention.batches = 2;"
+	j := sales(t, limit)
+	j.Run(0)
+	j.Replace(limit, "")
+	sell(j, 4)
+	before := explanationOf(j, "revenue", "a")
+	j.Tells(before.Begins, "because the ledger has been trimmed")
+	for n := range 4 {
+		j.Add(fmt.Sprintf("CREATE MATERIALIZED VIEW above%d AS SELECT count(*) AS n FROM revenue WHERE total > %[1]d;", n))
+		j.Run(0)
+	}
+	if after := explanationOf(j, "revenue", "a"); after.Begins != before.Begins || after.Total != before.Total || after.Total == 0 {
+		t.Errorf("before the edits: %+v\nafter them: %+v", before, after)
+	}
+}
+
+func TestHistoryBeginsAfterInputThatIsGone(t *testing.T) {
+	j := sales(t, "")
+	first := filepath.Join(j.Dir, "orders1.jsonl")
+	addSmall(j)
+	sell(j, 4)
+	j.Removes(first)
+	j.Tells(j.Succeeds("explain", "revenue", "a"), "begins at txid 4, because the input of txid 1 is gone", "1 change in txids 5 to 5")
+	refusal := j.ExitsWith(1, "diff", "revenue", "2")
+	j.Tells(refusal, "restore the input as it was", "ledger.changes = 'keep'")
+	j.Lacks(refusal, "abandon")
+}
+
+func TestStatusSaysHowFarBackTheInputReaches(t *testing.T) {
+	reaches := func(from int) func(*server.Status) bool {
+		return func(st *server.Status) bool { return st.Ledger != nil && int(st.Ledger.ReplayFrom) == from }
+	}
+	t.Run("files", func(t *testing.T) {
+		j := sales(t, "")
+		j.Start()
+		j.Await("a replay from txid 1", reaches(1))
+		j.Removes(filepath.Join(j.Dir, "orders2.jsonl"))
+		j.Await("no replay", reaches(0))
+	})
+	t.Run("kafka", func(t *testing.T) {
+		t.Parallel()
+		b := e2e.FakeBrokers(t)
+		b.Topic("t", 1)
+		b.Produce("t", "a", "b")
+		j := e2e.NewJob(t, b, e2e.CountingTopic(""))
+		j.Start()
+		j.Await("a replay from txid 1", reaches(1))
+		b.DeleteBelow("t", 1)
+		b.Produce("t", "c")
+		j.Await("no replay", reaches(0))
+		j.Lacks(j.Succeeds("status"), "a replay reaches back")
+	})
+}
+
+// The definition does not show that a function has changed, so only the digests can.
+func TestHistoryIsNotComputedByAChangedFunction(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	program := func(factor int, states ...string) *engine.Pipeline {
+		p := engine.New("shop")
+		lines := engine.From(p, "lines", fileemitter.Paths(filepath.Join(dir, "in.txt")), codec.String())
+		for _, name := range states {
+			engine.Aggregate(engine.GroupBy(lines, e2e.Unchanged[string], "line"), name, agg.SumOf("n", func(string) int { return factor }))
+		}
+		return p
+	}
+	j := e2e.GoJob(t, program(1, "counts"))
+	j.Dir = dir
+	j.Put("in.txt", "a\n")
+	j.Run(0)
+	j.AppendLine("a")
+	j.Run(0)
+	j.Pipelines[0] = program(10, "counts", "more")
+	j.Succeeds("migrate", "--backfill", "more")
+	j.AppendLine("a")
+	j.Run(0)
+	j.Tells(j.ExitsWith(1, "query", "counts", "--at-txid", "1"), "today's version does not reproduce this batch",
+		"other rows for state counts")
+	j.Tells(j.Succeeds("explain", "counts", "a"), "begins at txid 2, because the pipeline has changed", "1 change in txids 3 to 4")
+}
