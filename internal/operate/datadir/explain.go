@@ -109,6 +109,8 @@ func findRow(
 	case len(q.ID) > 0 && len(q.Keys) > 0:
 		return nil, nil, cmdline.UsageErrorf("pass the row's key or its id, not both")
 	case len(q.ID) > 0:
+	case len(q.Keys) > 0 && len(s.Key) == 0:
+		return nil, nil, cmdline.UsageErrorf("%s has only one row, so pass no key", phrase.State(s.Name))
 	case len(q.Keys) != len(s.Key):
 		var names []string
 		for _, c := range s.Key {

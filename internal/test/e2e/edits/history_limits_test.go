@@ -44,6 +44,7 @@ func TestAnEditedViewSaysWhereItsHistoryBegins(t *testing.T) {
 	sell(j, 4)
 	j.Add("CREATE MATERIALIZED VIEW shops AS SELECT count(*) AS n FROM small;")
 	j.Run(0)
+	j.Tells(j.ExitsWith(2, "explain", "shops", "a"), "view shops has only one row, so pass no key")
 	j.Replace("amount < 9", "amount < 8")
 	j.Run(0)
 	j.Tells(j.Succeeds("explain", "small", "a"), "begins at txid 7, where it was edited")
