@@ -63,6 +63,25 @@ func newStandby(t *testing.T, onRead func() error) *Supervisor {
 	return s
 }
 
+func TestStandbyWaitsForItsCopyOfAnEmptyJournal(t *testing.T) {
+	s := newStandby(t, func() error { return nil })
+	s.health.update(func(now *condition) {
+		now.compared = true
+		now.lock = heldLock{}
+	})
+	if has, err := s.hasOwnVersion(t.Context()); has || err != nil {
+		t.Errorf("without a copy, it has its own version: %t, %v", has, err)
+	}
+	s.store.shared.Store(true) // it will never follow
+	if _, err := s.hasOwnVersion(t.Context()); !errors.Is(err, errStandby) {
+		t.Errorf("on a shared directory: %v", err)
+	}
+}
+
+type heldLock struct{ txstate.Lock }
+
+func (heldLock) Holder() string { return "another" }
+
 func errInUse() error {
 	return batch.NewError(batch.Permanent, batch.CodeStoreInUse, "open", errors.New("in use"), "")
 }

@@ -60,12 +60,20 @@ func (s *Supervisor) hasOwnVersion(ctx context.Context) (bool, error) {
 	case s.member != nil:
 		return c.role == Standby && s.followsOwnVersion(ctx) == nil, nil
 	case s.StandingBy():
-		return true, s.followsOwnVersion(ctx)
+		err := s.followsOwnVersion(ctx)
+		if errors.Is(err, errStandby) && s.awaitsCopy() {
+			return false, c.following.err
+		}
+		return true, err
 	case c.retrying.err != nil:
 		return false, errNoSources
 	}
 	return false, c.following.err
 }
+
+// awaitsCopy reports whether a standby without an open store will get one: by following the journal once its leader has
+// written to it, or by taking over.
+func (s *Supervisor) awaitsCopy() bool { return s.cfg.Plan.Journal != nil && !s.store.shared.Load() }
 
 // hasLeftPrevious reports whether the running plan is no longer the previous version. It returns the reload's error if
 // the reload has failed permanently. r may be nil.
