@@ -148,7 +148,9 @@ func printStatus(w io.Writer, st *server.Status, format, program string) error {
 			fmt.Fprintf(w, "rejected by this run: %s\n", rejectionsText(r))
 		}
 		for _, warning := range st.Warnings {
-			fmt.Fprintf(w, "warning: %s\n", warning)
+			if !isStall(st, warning) { // those are printed with the results that wait
+				fmt.Fprintf(w, "warning: %s\n", warning)
+			}
 		}
 		for _, cause := range st.Drift {
 			fmt.Fprintf(w, "warning: %s; %s\n", cause, receiver.RemedyDrift)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -42,6 +43,13 @@ func eventTimeValues(t *server.PartitionTime) []value.Value {
 		latest = value.TimeOf(t.Latest.UnixNano())
 	}
 	return []value.Value{latest, value.BoolOf(t.Idle), value.BoolOf(t.HoldsWatermark)}
+}
+
+// isStall reports whether one of a status's warnings repeats the stall of a source.
+func isStall(st *server.Status, warning string) bool {
+	return slices.ContainsFunc(st.EventTimes, func(s server.SourceTime) bool {
+		return s.Stall != nil && strings.HasPrefix(warning, s.Stall.Message)
+	})
 }
 
 // printWaits prints the stalls and notices of the sources, and the results that wait or the error with which reading

@@ -221,7 +221,13 @@ func (st *Status) addPartitions(x *exec.Executor, pl *plan.Plan, isPaused bool) 
 		}
 	}
 	sorting.Sort(st.Partitions, func(a, b PartitionStatus) int { return a.Compare(b.Partition) })
-	st.Warnings = slices.Concat(st.Warnings, times.Pins, x.LoadingWarnings())
+	var stalls []string
+	for _, s := range times.Sources {
+		if s.Stall != nil {
+			stalls = append(stalls, s.Stall.Message+" ("+s.Stall.Remedy+")")
+		}
+	}
+	st.Warnings = slices.Concat(st.Warnings, stalls, times.Pins, x.LoadingWarnings())
 }
 
 func (st *Status) addSinks(x *exec.Executor, p *plan.Plan) {

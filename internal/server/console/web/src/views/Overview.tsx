@@ -104,6 +104,8 @@ function Problems({ status }: { status: Status }) {
     { title: "The scheduled savepoint failed", error: status.savepoints?.error },
   ];
   const fill = status.slow?.find((work) => work.txid === undefined);
+  const isStall = (warning: string) => stallsOf(status).some(({ message }) => warning.startsWith(message));
+  const warnings = status.warnings?.filter((warning) => !isStall(warning));
   return (
     <>
       {fill && (
@@ -119,7 +121,7 @@ function Problems({ status }: { status: Status }) {
             </Notice>
           ),
       )}
-      {status.warnings?.map((warning) => (
+      {warnings?.map((warning) => (
         <Notice key={warning} tone="warn" title="Warning">
           {sentence(warning)}
         </Notice>
