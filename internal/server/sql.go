@@ -22,7 +22,9 @@ type Computing interface {
 	Streams() []state.Schema
 	// SQL runs an ad hoc query at one committed txid, and writes its result to w. The error has batch.CodeConfiguration if
 	// the query must be changed. Errors from w are returned unchanged.
-	SQL(ctx context.Context, q SQLQuery, w RowWriter) error
+	//
+	// If within names a state, the query sees only the selected rows of that state. Its cursors do not apply.
+	SQL(ctx context.Context, q SQLQuery, within Selection, w RowWriter) error
 }
 
 // SQLQuery is an ad hoc query.
@@ -34,8 +36,6 @@ type SQLQuery struct {
 	Timeout time.Duration
 	// MaxRows ends the result early. Zero means all rows.
 	MaxRows int64
-	// If Within names a state, the query sees only the selected rows of it. Its cursors do not apply.
-	Within Selection
 }
 
 // maxSQL is the size of the longest text that the parser takes.
@@ -51,10 +51,6 @@ func sqlOf(w http.ResponseWriter, r *http.Request, p *params) (q SQLQuery, err e
 		return q, err
 	}
 	q.Text = p.Get("q")
-	if state := p.Get("state"); state != "" {
-		q.Within = p.selection()
-		q.Within.State = state
-	}
 	if r.Method == http.MethodPost {
 		text, err := readBody(w, r, maxSQL, cmp.Or(q.Timeout, DefaultCallTimeout))
 		if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
@@ -70,11 +66,21 @@ func sqlOf(w http.ResponseWriter, r *http.Request, p *params) (q SQLQuery, err e
 	return q, p.err
 }
 
+// within returns the rows to which an ad hoc query is limited.
+func (p *params) within() (sel Selection) {
+	if state := p.Get("state"); state != "" {
+		sel = p.selection()
+		sel.State = state
+	}
+	return sel
+}
+
 func (s *Server) sql(b Computing, w http.ResponseWriter, r *http.Request) {
 	p, encode := paramsOf(r), acceptedRows(r)
 	if format := p.choice("format", "json", "csv"); format != "" {
 		encode = func(out *stream) rowEncoder { return newAttachment(out, cmp.Or(p.Get("state"), "query"), format) }
 	}
+	within := p.within()
 	q, err := sqlOf(w, r, p)
 	if err != nil {
 		s.fail(w, err)
@@ -91,7 +97,7 @@ func (s *Server) sql(b Computing, w http.ResponseWriter, r *http.Request) {
 		out.slots = nil // unlike a download, the result holds no snapshot
 		return encode(out)
 	}
-	s.streamRows(w, r, withoutSlot, func(ctx context.Context, rows RowWriter) error { return b.SQL(ctx, q, rows) })
+	s.streamRows(w, r, withoutSlot, func(ctx context.Context, rows RowWriter) error { return b.SQL(ctx, q, within, rows) })
 }
 
 // sqlPage is the first rows of the result of an ad hoc query, with its columns.
@@ -133,6 +139,7 @@ func (p *sqlPage) Row(values []value.Value) error {
 
 func firstRows(ctx context.Context, b Computing, p *params) (any, error) {
 	page := &sqlPage{Rows: []Cells{}, limit: p.limit(), textRequest: textRequest{wanted: p.wantsText()}}
+	within := p.within()
 	q, err := sqlOf(nil, p.request, p)
 	if err != nil {
 		return nil, err
@@ -140,13 +147,13 @@ func firstRows(ctx context.Context, b Computing, p *params) (any, error) {
 	memory := quota.Open(ctx) // the response needs it until the request ends
 	page.reserve = func(bytes int) error { return memory.Reserve(ctx, quota.PageCopies*bytes, "a page of rows") }
 	q.MaxRows = int64(page.limit) + 1
-	if err := b.SQL(ctx, q, page); err != nil && !page.More {
+	if err := b.SQL(ctx, q, within, page); err != nil && !page.More {
 		return nil, err
 	}
 	return page, nil
 }
 
-// SQL writes the result of an ad hoc query to w. It ignores q.MaxRows and q.Within. See Computing.SQL.
+// SQL writes the result of an ad hoc query to w. It ignores q.MaxRows: use LIMIT. See Computing.SQL.
 func (c *Client) SQL(ctx context.Context, q SQLQuery, w RowWriter) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.base+"/api/v1/sql", strings.NewReader(q.Text))
 	if err != nil {

@@ -40,7 +40,7 @@ func (b *Backend) Streams() (all []state.Schema) {
 }
 
 // SQL implements server.Computing.
-func (b *Backend) SQL(ctx context.Context, q server.SQLQuery, w server.RowWriter) error {
+func (b *Backend) SQL(ctx context.Context, q server.SQLQuery, within server.Selection, w server.RowWriter) error {
 	timeout := cmp.Or(q.Timeout, server.DefaultCallTimeout)
 	if q.AtLeast > 0 {
 		deadline := time.Now().Add(timeout)
@@ -67,12 +67,12 @@ func (b *Backend) SQL(ctx context.Context, q server.SQLQuery, w server.RowWriter
 	ctx = staleness.WithAtLeast(ctx, q.AtLeast)
 	taken := func() (*pebblestate.Snapshot, error) { return snap, nil }
 	request := query.SQLRequest{Text: q.Text, Snapshot: taken, Timeout: timeout, MaxRows: q.MaxRows}
-	if q.Within.State != "" {
-		table, err := current.find(ctx, snap, q.Within.State)
+	if within.State != "" {
+		table, err := current.find(ctx, snap, within.State)
 		if err != nil {
 			return err
 		}
-		if request.Within, err = selectKeys(ctx, table, q.Within); err != nil {
+		if request.Within, err = selectKeys(ctx, table, within); err != nil {
 			return err
 		}
 	}

@@ -158,6 +158,11 @@ describe("the console in Chromium", () => {
       () => cells("Rows", "place", "user", "total"),
       () => best,
     );
+    await open("states/best/rows?by=total&where=total+<+100");
+    await same(
+      () => cells("Rows", "place", "user", "total"),
+      () => best.slice(1).toReversed(),
+    );
     await click("link", "SQL");
     await click("button", "Query best");
     await same(
