@@ -163,7 +163,7 @@ func (b *binding) table(q *compiled, name string) *execute.Table {
 		q.tables = append(q.tables, t)
 		q.sources = append(q.sources, t.sources()...)
 		q.derives = q.derives || t.Stored.Stream != nil
-		if b.within != nil && b.within.Name() == name {
+		if b.within != nil && b.within.Name() == name && !b.within.IsAll() {
 			return t.rows.Within(b.within)
 		}
 		return t.rows

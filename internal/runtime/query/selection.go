@@ -210,6 +210,16 @@ func (s *Selection) NewestWindows(ctx context.Context, snap *pebblestate.Snapsho
 	return nil
 }
 
+// hasConditions reports whether a key in the selection's ranges may still not be selected.
+func (s *Selection) hasConditions() bool {
+	return len(s.matches) > 0 || len(s.starts) > 0 || s.contains != ""
+}
+
+// IsAll reports whether nothing has narrowed the selection.
+func (s *Selection) IsAll() bool {
+	return len(s.spans[0].From) == 0 && s.spans[0].To == nil && !s.hasConditions()
+}
+
 // Bounds returns a range that includes all selected keys.
 func (s *Selection) Bounds() (from, to []byte) { return s.spans[0].From, s.spans[len(s.spans)-1].To }
 
@@ -242,7 +252,7 @@ func (s *Selection) Has(key []byte) bool {
 	}) {
 		return false
 	}
-	if len(s.matches) == 0 && len(s.starts) == 0 && s.contains == "" {
+	if !s.hasConditions() {
 		return true
 	}
 	values := make([]value.Value, len(s.schema.Key))

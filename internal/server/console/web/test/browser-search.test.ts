@@ -215,6 +215,11 @@ describe("searching, sorting, plotting and downloading", () => {
     await same(textOf(stat("total")), () => "10.00");
   });
 
+  test("without a search by key, an index serves the order", async () => {
+    const query = encodeURIComponent("EXPLAIN SELECT * FROM buyers ORDER BY total LIMIT 51");
+    assert.match(JSON.stringify(await daemon.get(`sql?q=${query}&state=buyers`)), /index/);
+  });
+
   test("rows with a json column are sorted, also by it", async () => {
     await visit("orders");
     await click("button", "amount");
