@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/keytext"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/state"
@@ -133,8 +134,14 @@ func (s *Server) states(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) query(w http.ResponseWriter, r *http.Request) {
+	p := paramsOf(r)
+	spelling := p.spelling()
+	if p.err != nil {
+		s.fail(w, p.err)
+		return
+	}
 	s.streamRows(w, r, acceptedRows(r), func(ctx context.Context, rows RowWriter) error {
-		return s.backend.Query(ctx, r.PathValue("name"), r.URL.Query()["key"], rows)
+		return s.backend.Query(keytext.With(ctx, spelling), r.PathValue("name"), p.Values["key"], rows)
 	})
 }
 
@@ -244,8 +251,9 @@ type failure struct {
 }
 
 type position struct {
-	Line   int `json:"line"`
-	Column int `json:"column"`
+	Line    int    `json:"line"`
+	Column  int    `json:"column"`
+	Message string `json:"message"`
 }
 
 // positioned is an error about places in a text.
@@ -253,13 +261,15 @@ type positioned interface {
 	error
 	// Positions yields the line and the column of each mistake. Both start at 1.
 	Positions() iter.Seq2[int, int]
+	// Mistake returns what is wrong at the position with an index.
+	Mistake(i int) string
 }
 
 func failureOf(err error) failure {
 	f := failure{Error: ErrorStatusOf(err, time.Time{})}
 	if mistakes, ok := errors.AsType[positioned](err); ok {
 		for line, column := range mistakes.Positions() {
-			f.Positions = append(f.Positions, position{line, column})
+			f.Positions = append(f.Positions, position{line, column, mistakes.Mistake(len(f.Positions))})
 		}
 	}
 	return f

@@ -40,6 +40,7 @@ type Backend interface {
 	// Query writes the rows of a state or a stream to w, at one committed txid. A state's are in key order. keys are the key's leading fields
 	// as text, and select the rows whose key begins with them; no keys select all rows. The error matches ErrNotFound
 	// for an unknown state, and has batch.CodeConfiguration for an invalid key. Errors from w are returned unchanged.
+	// The keys have the keytext.Spelling of the context.
 	Query(ctx context.Context, name string, keys []string, w RowWriter) error
 
 	// Ledger calls emit for the committed entries with from <= txid <= to, in order; to = 0 means no upper bound.

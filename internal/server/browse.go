@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/keytext"
 	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/state"
@@ -32,6 +33,8 @@ type Browser interface {
 type Selection struct {
 	State string
 	Keys  []string // the values of the leading key columns
+	// Spelling applies to Keys, From, To and Match. It is not keytext.Printed.
+	Spelling keytext.Spelling
 	// Prefix, From (inclusive) and To (exclusive) apply to the key column after Keys.
 	Prefix, From, To string
 	Match            []string // COLUMN=TEXT for key columns
@@ -127,6 +130,7 @@ func (p *params) selection() Selection {
 		Match: p.Values["match"], StartsWith: p.Values["starts_with"], Contains: p.Get("contains"),
 		Windows: int(p.number("windows", 0, 1, MaxLimit)),
 		Cursor:  p.id("cursor"), Until: p.id("until"), Text: p.wantsText(),
+		Spelling: keytext.Spelling(p.choice("spelling", string(keytext.Shown))),
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/keytext"
 	"github.com/tridentd/tridentd/state"
 )
 
@@ -123,7 +124,7 @@ func (c *Client) States(ctx context.Context) ([]state.Schema, error) {
 func (c *Client) Query(ctx context.Context, name string, keys []string, w RowWriter) error {
 	u := "/api/v1/states/" + url.PathEscape(name)
 	if len(keys) > 0 {
-		u += "?" + url.Values{"key": keys}.Encode()
+		u += "?" + url.Values{"key": keys, "spelling": {string(keytext.Of(ctx))}}.Encode()
 	}
 	resp, err := c.getRows(ctx, u, w)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/keytext"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/state"
 )
@@ -76,6 +77,7 @@ func explain(ctx context.Context, h Historian, p *params) (any, error) {
 		State: p.text("name"), Keys: p.Values["key"], ID: p.id("id"), From: p.txid("from"), Before: p.txid("before"),
 		Limit: p.limit(), Timeout: DefaultExplainTimeout, Text: p.wantsText(),
 	}
+	ctx = keytext.With(ctx, p.spelling())
 	if text := p.Get("timeout"); text != "" {
 		q.Timeout, _ = time.ParseDuration(text)
 		if q.Timeout <= 0 || q.Timeout > MaxExplainTimeout {
@@ -174,6 +176,7 @@ func (c *Client) Explain(ctx context.Context, q ExplainQuery) (x Explanation, er
 	err = c.withoutTimeout().getJSON(ctx, statePath(q.State, "explain", url.Values{
 		"key": q.Keys, "id": {fmt.Sprintf("%x", []byte(q.ID))}, "from": {q.From.String()}, "before": {q.Before.String()},
 		"limit": {strconv.Itoa(q.Limit)}, "timeout": {q.Timeout.String()}, "text": {strconv.FormatBool(q.Text)},
+		"spelling": {string(keytext.Of(ctx))},
 	}), &x)
 	return x, err
 }

@@ -36,6 +36,9 @@ func (m *mistakeList) Positions() iter.Seq2[int, int] {
 	}
 }
 
+// Mistake returns what is wrong at one of the Positions.
+func (m *mistakeList) Mistake(i int) string { return m.all[i].Msg }
+
 // mistakes returns the error for the mistakes of a statement, of which there is at least one.
 func (c *Catalog) mistakes(file *parse.File, all []*parse.Error) error {
 	const maxMistakes = 5

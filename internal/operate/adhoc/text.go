@@ -1,7 +1,9 @@
 package adhoc
 
 import (
+	"bytes"
 	"slices"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/base/sqltype"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -112,4 +114,31 @@ func (t storedTexts) Parse(column int, text string) (v value.Value, err error) {
 		return v, err
 	}
 	return sqlfunc.OutputValue(v, typ), nil
+}
+
+// WithOffset implements query.Texts.
+func (t storedTexts) WithOffset(column int, text string) string {
+	in := func(zone *time.Location) []byte {
+		v, err := pgvalue.Codec{Zone: zone}.Parse(text, t.types[column])
+		if err != nil {
+			return nil
+		}
+		return value.AppendText(nil, v)
+	}
+	if isUTC(t.codec.Zone) || bytes.Equal(in(time.UTC), in(time.FixedZone("", 3600))) {
+		return ""
+	}
+	v, _ := t.Parse(column, text) // it has been parsed above
+	row := make([]value.Value, column+1)
+	row[column] = v
+	t.Convert(row)
+	return row[column].Str()
+}
+
+// isUTC reports whether a zone has no offset at any time, whatever its name is.
+func isUTC(zone *time.Location) bool {
+	at := time.Time{}.In(zone)
+	_, offset := at.Zone()
+	_, end := at.ZoneBounds()
+	return offset == 0 && end.IsZero()
 }

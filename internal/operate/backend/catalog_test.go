@@ -75,9 +75,10 @@ func TestMistakesOfAQueryHavePositions(t *testing.T) {
 	t.Parallel()
 	w, _ := startPrices(t)
 	for query, want := range map[string]string{
-		"SELECT 'é', nix,\n  nil FROM prices": `[{"line":1,"column":13},{"line":2,"column":3}]`,
-		"SELECT 1 +\n+ FROM prices":           `[{"line":2,"column":3}]`,
-		"SELECT $1":                           "",
+		"SELECT 'é', nix,\n  nil FROM prices": `[{"line":1,"column":13,"message":"there is no column nix"},` +
+			`{"line":2,"column":3,"message":"there is no column nil"}]`,
+		"SELECT 1 +\n+ FROM prices": `[{"line":2,"column":3,"message":"syntax error at \"FROM\""}]`,
+		"SELECT $1":                 "",
 	} {
 		_, body := w.call("GET sql/rows?q=" + url.QueryEscape(query))
 		var answer struct{ Error, Positions json.RawMessage }

@@ -116,7 +116,7 @@ func (b *Backend) withView(ctx context.Context, find finder, sel server.Selectio
 
 // selectKeys returns the keys of a table that meet the conditions of sel, apart from its cursors.
 func selectKeys(ctx context.Context, t *query.Table, sel server.Selection) (*query.Selection, error) {
-	keys, err := t.Select(sel.Keys)
+	keys, err := t.Select(ctx, sel.Spelling, sel.Keys)
 	if err != nil {
 		return nil, err
 	}

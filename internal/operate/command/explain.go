@@ -10,6 +10,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/keytext"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
@@ -44,7 +45,7 @@ func explainCommand(a *app) *cobra.Command {
 			q.From = batch.Txid(from)
 			q.Before = batch.Txid(before)
 			q.Text = format == FormatTable
-			x, err := a.explain(cmd.Context(), args, data, q)
+			x, err := a.explain(keytext.With(cmd.Context(), keytext.Printed), args, data, q)
 			if err != nil {
 				return err
 			}

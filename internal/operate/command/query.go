@@ -10,6 +10,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/keytext"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/server"
@@ -90,6 +91,7 @@ func (f *queryFlags) query(ctx context.Context, c *catalog, args []string, w Pri
 	if err != nil {
 		return err
 	}
+	ctx = keytext.With(ctx, keytext.Printed)
 	switch {
 	case c.client != nil && f.call != "":
 		return f.callRemote(ctx, c.client, args, w)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/keytext"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/op/view"
 	"github.com/tridentd/tridentd/internal/runtime/query"
@@ -118,7 +119,7 @@ func findRow(
 		}
 		return nil, nil, cmdline.UsageErrorf("pass one value for each key column of %s: %s", phrase.State(s.Name), strings.Join(names, ", "))
 	default:
-		if keys, err = table.Keys(q.Keys); err != nil {
+		if keys, err = table.Keys(ctx, keytext.Of(ctx), q.Keys); err != nil {
 			return nil, nil, err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/keytext"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/runtime/query"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
@@ -64,7 +65,7 @@ func QueryAsOf(ctx context.Context, t *Target, at Moment, name string, keys []st
 					return err
 				}
 			}
-			if _, err := table.Keys(keys); err != nil {
+			if _, err := table.Keys(ctx, keytext.Of(ctx), keys); err != nil {
 				return err
 			}
 			return w.Begin(then.Txid(), query.Columns(table.Schema))

@@ -37,7 +37,7 @@ func ParseArgs(params []state.Column, words []string) ([]Arg, error) {
 }
 
 // ArgsJSON returns the arguments as the JSON object that a query expects. Their values have the same text format as
-// keys (see Table.Keys). Parameters without an argument are omitted.
+// literal keys. Parameters without an argument are omitted.
 func ArgsJSON(params []state.Column, args []Arg) ([]byte, error) {
 	b := []byte{'{'}
 	for i, a := range args {

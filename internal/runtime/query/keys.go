@@ -2,8 +2,7 @@ package query
 
 import (
 	"bytes"
-	"encoding/base64"
-	"encoding/hex"
+	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -14,317 +13,235 @@ import (
 	"unicode/utf8"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/decimal"
+	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/keytext"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/state"
 )
 
-// This file reads the keys that users give as text. Whatever a table, JSON, CSV or the console shows for a key finds
-// that key. Some texts are shown for several values, such as null for a null and for a string, and then find them all.
+// This file reads the keys that users give as text. See keytext.Spelling.
 
-// maxMeanings limits the keys that one list of texts can stand for.
-const maxMeanings = 1 << 16
+// maxKeys limits the keys that one list of texts can stand for.
+const maxKeys = 1 << 16
 
-// Keys encodes the leading key columns, given as text. It returns each key that the texts can stand for, the most likely
-// one first. No result is a prefix of another.
-func (t *Table) Keys(texts []string) ([][]byte, error) {
-	r := t.keyReader()
-	return r.encode(texts, r.meanings)
+// Keys encodes the leading key columns, given as text, and returns them in key order. There are several only if a column
+// has no fixed type, or is a list. No result is a prefix of another.
+func (t *Table) Keys(ctx context.Context, spelling keytext.Spelling, texts []string) ([][]byte, error) {
+	choices, err := t.keyReader(spelling).encode(texts)
+	if err != nil {
+		return nil, err
+	}
+	if len(choices) > 1 {
+		for _, keys := range choices {
+			for _, err := range t.ScanSpans(ctx, spansOf(keys)) {
+				return keys, err // they have a row
+			}
+		}
+	}
+	return choices[0], nil
 }
 
-// LiteralKeys is Keys for an operation that must not guess. In a string column, a text stands only for itself.
-func (t *Table) LiteralKeys(texts []string) ([][]byte, error) {
-	r := t.keyReader()
-	return r.encode(texts, r.literal)
+// KeysToDelete is Keys for a deletion, which must not guess. The texts are literal, and a time needs an offset unless
+// the table is in SQL and its zone is UTC.
+func (t *Table) KeysToDelete(ctx context.Context, texts []string) ([][]byte, error) {
+	keys, err := t.Keys(ctx, keytext.Literal, texts)
+	if err != nil {
+		return nil, err
+	}
+	r := t.keyReader(keytext.Literal)
+	for i, text := range texts {
+		if spelled := r.withOffset(i, text); spelled != "" {
+			return nil, r.refuse(i, fmt.Errorf("the time %q has no offset from UTC", text),
+				fmt.Sprintf("add the offset that you mean; a query reads that time as '%s'", spelled))
+		}
+	}
+	return keys, nil
 }
 
-// prefixes is Keys in key order.
-func (t *Table) prefixes(texts []string) ([][]byte, error) {
-	all, err := t.Keys(texts)
-	slices.SortFunc(all, bytes.Compare)
-	return all, err
+// spansOf returns the ranges of the keys that begin with each prefix.
+func spansOf(prefixes [][]byte) []Span {
+	spans := make([]Span, len(prefixes))
+	for i, prefix := range prefixes {
+		spans[i] = Span{prefix, enc.PrefixEnd(prefix)}
+	}
+	return spans
 }
 
 // keyReader reads the key columns of one table. It is for one goroutine at a time.
 type keyReader struct {
-	schema state.Schema
-	texts  Texts // nil unless the table has SQL types
+	schema   state.Schema
+	texts    Texts // nil unless the table has SQL types
+	spelling keytext.Spelling
 }
 
-func (t *Table) keyReader() keyReader { return keyReader{t.Schema, t.Texts()} }
+func (t *Table) keyReader(spelling keytext.Spelling) keyReader {
+	return keyReader{t.Schema, t.Texts(), spelling}
+}
 
-func (r keyReader) encode(texts []string, read func(column int, text string) ([]value.Value, error)) ([][]byte, error) {
-	refuse := func(cause error, remedy string) ([][]byte, error) {
-		return nil, batch.NewError(batch.Permanent, batch.CodeConfiguration, "query", cause, remedy)
+func (r keyReader) refuse(column int, cause error, remedy string) error {
+	cause = phrase.Errorf("key column %s of %s: %w", r.schema.Key[column].Name, phrase.State(r.schema.Name), cause)
+	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "query", cause, remedy)
+}
+
+// encode returns the sorted keys of each way to read the texts, the preferred way first.
+func (r keyReader) encode(texts []string) ([][][]byte, error) {
+	if columns := len(r.schema.Key); len(texts) > columns {
+		cause := phrase.Errorf("%d key values for %s, whose key has %d columns", len(texts), phrase.State(r.schema.Name), columns)
+		return nil, batch.NewError(batch.Permanent, batch.CodeConfiguration, "query", cause, "")
 	}
-	columns, name := r.schema.Key, phrase.State(r.schema.Name)
-	if len(texts) > len(columns) {
-		return refuse(phrase.Errorf("%d key values for %s, whose key has %d columns", len(texts), name, len(columns)), "")
-	}
-	all := [][]byte{nil}
+	choices := [][][]byte{{nil}}
+	count := 1
 	for i, text := range texts {
-		values, err := read(i, text)
+		readings, err := r.read(i, text)
 		if err != nil {
-			return refuse(phrase.Errorf("key column %s of %s: %w", columns[i].Name, name, err), "")
+			return nil, r.refuse(i, err, "")
 		}
-		encoded := encodeEach(values)
-		if len(all)*len(encoded) > maxMeanings {
-			return refuse(phrase.Errorf("the values can stand for more than %d keys of %s", maxMeanings, name),
-				"pass fewer key columns")
+		count *= len(encodeEach(slices.Concat(readings...)))
+		if count > maxKeys {
+			return nil, r.refuse(i, fmt.Errorf("the values can stand for more than %d keys", maxKeys), "pass fewer key columns")
 		}
-		longer := make([][]byte, 0, len(all)*len(encoded))
-		for _, prefix := range all {
-			for _, column := range encoded {
-				longer = append(longer, slices.Concat(prefix, column))
+		var longer [][][]byte
+		for _, prefixes := range choices {
+			for _, values := range readings {
+				longer = append(longer, appendEach(prefixes, encodeEach(values)))
 			}
 		}
-		all = longer
+		choices = longer
 	}
-	return all, nil
+	return choices, nil
 }
 
-// encodeEach returns the distinct key encodings of some values, in their order.
-func encodeEach(values []value.Value) (all [][]byte) {
-	for _, v := range values {
-		if key := value.AppendKey(nil, v); !containsKey(all, key) {
-			all = append(all, key)
+// appendEach returns each prefix followed by each column. They are sorted if both arguments are.
+func appendEach(prefixes, columns [][]byte) (all [][]byte) {
+	for _, prefix := range prefixes {
+		for _, column := range columns {
+			all = append(all, slices.Concat(prefix, column))
 		}
 	}
 	return all
+}
+
+// encodeEach returns the distinct key encodings of some values, in key order.
+func encodeEach(values []value.Value) (all [][]byte) {
+	for _, v := range values {
+		all = append(all, value.AppendKey(nil, v))
+	}
+	slices.SortFunc(all, bytes.Compare)
+	return slices.CompactFunc(all, bytes.Equal)
 }
 
 func containsKey(all [][]byte, key []byte) bool {
 	return slices.ContainsFunc(all, func(k []byte) bool { return bytes.Equal(k, key) })
 }
 
-// meanings returns the values that may have been shown as a text in a column, the most likely one first.
-func (r keyReader) meanings(column int, text string) ([]value.Value, error) {
-	all, err := r.literal(column, text)
-	for _, original := range originals(r.schema.Key[column].Type, text) {
-		more, _ := r.literal(column, original) // the error to report is that of the text itself
-		all = append(all, more...)
+// read returns the values of each way to read a text in a column. Only keytext.Printed can have a second way.
+func (r keyReader) read(column int, text string) (readings [][]value.Value, _ error) {
+	literal, err := r.literal(column, text)
+	if err == nil {
+		readings = append(readings, literal)
 	}
-	switch text {
-	case "null", "NULL":
-		all = slices.Insert(all, 0, value.NullValue())
-		if v, ok := r.inSQL(column, text); ok { // such as the null of JSON
-			all = append(all, v)
+	switch original := r.original(column, text); {
+	case original == nil:
+		return readings, err
+	case r.spelling == keytext.Shown:
+		return [][]value.Value{original}, nil
+	default:
+		return append(readings, original), nil
+	}
+}
+
+// original returns the values that the console or a command displays as a text, if they differ from its literal ones.
+func (r keyReader) original(column int, text string) []value.Value {
+	if r.spelling == keytext.Literal {
+		return nil
+	}
+	isJSON := r.texts != nil && r.texts.Types()[column] == "jsonb"
+	if r.spelling == keytext.Shown && isJSON && text != "NULL" { // its quotes and its null are those of JSON
+		if v, err := r.texts.Parse(column, text); err == nil {
+			return []value.Value{v}
 		}
-	case "":
-		all = append(all, value.NullValue())
 	}
-	if len(all) == 0 {
-		return nil, err
+	if text == "null" || text == "NULL" {
+		return []value.Value{value.NullValue()}
 	}
-	return all, nil
+	plain := text
+	switch {
+	case !strings.HasPrefix(text, `"`) && r.spelling == keytext.Printed:
+		plain = unescape(text)
+	case strings.HasPrefix(text, `"`) && (r.schema.Key[column].Type != "any" || r.texts != nil): // parseAny takes quotes
+		_ = json.Unmarshal([]byte(text), &plain) // it stays as it is unless it is a string of JSON
+	}
+	if plain == text {
+		return nil
+	}
+	values, _ := r.literal(column, plain) // the error to report is that of the text itself
+	return values
 }
 
-// originals returns the other texts that are shown as the given one: with quotes, with a table's escapes, or with CSV's
-// guard against formulas.
-func originals(typ, text string) (all []string) {
-	var unquoted string
-	if typ != "any" && strings.HasPrefix(text, `"`) && json.Unmarshal([]byte(text), &unquoted) == nil { // see shownAs
-		all = append(all, unquoted)
-	}
-	unescaped, err := strconv.Unquote(`"` + text + `"`)
-	if err == nil && (strings.ContainsFunc(unescaped, unicode.IsControl) || !utf8.ValidString(unescaped)) {
-		all = append(all, unescaped)
-	}
+// unescape undoes CSV's guard against formulas, or a table's escapes of control characters and invalid UTF-8.
+func unescape(text string) string {
 	if formula, ok := strings.CutPrefix(text, safetext.FormulaGuard); ok && safetext.StartsFormula(formula) {
-		all = append(all, formula)
+		return formula
 	}
-	return all
+	plain, err := strconv.Unquote(`"` + text + `"`)
+	if err == nil && (strings.ContainsFunc(plain, unicode.IsControl) || !utf8.ValidString(plain)) {
+		return plain
+	}
+	return text
 }
 
-// literal returns the values that a text spells in a column. There are several only if the column has no fixed type.
-// The word null means a null, except in a string column.
+// literal returns the values that a text spells in a column. The word null means a null, except in a string column.
 func (r keyReader) literal(column int, text string) ([]value.Value, error) {
 	typ := r.schema.Key[column].Type
-	if v, ok := r.inSQL(column, text); ok && text != "null" {
+	v, err := parseAs(typ, text)
+	// SQL would take base64 for the bytes themselves, and ignore the offset of a timestamp without a zone.
+	if err == nil && (typ == "bytes" || typ == "timestamp") {
 		return []value.Value{v}, nil
 	}
-	switch {
-	case typ == "any":
-		return shownAs(text), nil
-	case typ == "list" && text != "null":
-		if lists := listsShownAs(text); lists != nil {
+	if r.texts != nil && text != "null" {
+		if v, err := r.texts.Parse(column, text); err == nil {
+			return []value.Value{v}, nil
+		}
+	}
+	switch typ {
+	case "any":
+		if r.spelling == keytext.Literal {
+			return parseAny(text), nil
+		}
+		return append(parseAny(text), parseLists(text)...), nil
+	case "list":
+		if err == nil { // a null
+			break
+		}
+		if lists := parseLists(text); lists != nil {
 			return lists, nil
 		}
-		return nil, fmt.Errorf("%q is not a list", text)
+		err = fmt.Errorf("%q is not a list", text)
+	case "timestamp":
+		v, err = parseTime(strings.Replace(text, " ", "T", 1), slices.Concat(layoutsWithOffset, layoutsInUTC)...)
 	}
-	v, err := parseAs(typ, text)
 	if err != nil {
 		return nil, err
 	}
 	return []value.Value{v}, nil
 }
 
-// inSQL reads a text as the SQL type of a column, if it has one.
-func (r keyReader) inSQL(column int, text string) (_ value.Value, ok bool) {
-	if r.texts == nil || r.schema.Key[column].Type == "bytes" { // SQL would take the base64 of JSON for the bytes themselves
-		return value.Value{}, false
-	}
-	v, err := r.texts.Parse(column, text)
-	return v, err == nil
-}
+// These are the layouts of the times that have no SQL type. Each takes a fraction after the seconds.
+var (
+	layoutsWithOffset = []string{time.RFC3339, "2006-01-02T15:04:05Z07"}
+	layoutsInUTC      = []string{"2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly}
+)
 
-// bound reads the limit of a range. In a column of type any, that is a JSON value or else a string.
-func (r keyReader) bound(column int, text string) (value.Value, error) {
-	if r.schema.Key[column].Type != "any" || r.texts != nil {
-		all, err := r.literal(column, text)
-		if err != nil {
-			all, err = r.meanings(column, text)
-		}
-		if err != nil {
-			return value.Value{}, err
-		}
-		return all[0], nil
-	}
-	if v, err := FromJSON("any", []byte(text)); err == nil {
-		return value.Canonical(v), nil
-	}
-	return value.StringOf(text), nil
-}
-
-// shown returns the texts that tables and the console show for each column of a key. It may modify the key.
-func (r keyReader) shown(key []value.Value) [][]string {
+// withOffset returns the full spelling of a time whose text leaves its offset open, and "" for any other text.
+func (r keyReader) withOffset(column int, text string) string {
 	if r.texts != nil {
-		r.texts.Convert(key)
+		return r.texts.WithOffset(column, text)
 	}
-	all := make([][]string, len(key))
-	for i, v := range key {
-		text := string(value.AppendText(nil, v))
-		all[i] = []string{text}
-		if v.Kind() == value.Time {
-			all[i] = append(all[i], strings.Replace(text, "T", " ", 1))
-		}
+	v, err := parseTime(strings.Replace(text, " ", "T", 1), layoutsInUTC...)
+	if err != nil || r.schema.Key[column].Type != "timestamp" || v.String() == text {
+		return ""
 	}
-	return all
-}
-
-// timeLayouts are RFC 3339, psql's offset of whole hours, and shorter forms, which are in UTC. Each takes a fraction
-// after the seconds.
-var timeLayouts = []string{
-	time.RFC3339, "2006-01-02T15:04:05Z07", "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly,
-}
-
-func parseTime(text string) (value.Value, error) {
-	for _, infinite := range []value.Instant{value.Infinity, value.NegativeInfinity} {
-		if text == infinite.Value().String() {
-			return infinite.Value(), nil
-		}
-	}
-	for _, layout := range timeLayouts {
-		if t, err := value.ParseTime(layout, strings.Replace(text, " ", "T", 1)); err == nil {
-			return value.FromTime(t)
-		}
-	}
-	return value.Value{}, fmt.Errorf("%q is not a time like 2006-01-02T15:04:05Z", text)
-}
-
-func parseAs(typ, text string) (value.Value, error) {
-	if typ != "string" && text == "null" {
-		return value.NullValue(), nil
-	}
-	switch typ {
-	case "string":
-		return value.StringOf(text), nil
-	case "int":
-		v, err := FromJSON(typ, json.RawMessage(text))
-		if err != nil {
-			return value.Value{}, fmt.Errorf("%q is not an integer", text)
-		}
-		return v, nil
-	case "float":
-		f, err := strconv.ParseFloat(text, 64)
-		if err != nil {
-			return value.Value{}, fmt.Errorf("%q is not a number", text)
-		}
-		return value.FloatOf(f), nil
-	case "decimal":
-		if text == "NaN" {
-			return value.DecimalOf(decimal.NaN()), nil
-		}
-		d, err := decimal.Parse(text)
-		if err != nil {
-			return value.Value{}, err
-		}
-		return value.DecimalOf(d), nil
-	case "bool":
-		v, err := strconv.ParseBool(text)
-		if err != nil {
-			return value.Value{}, fmt.Errorf("%q is neither true nor false", text)
-		}
-		return value.BoolOf(v), nil
-	case "timestamp":
-		return parseTime(text)
-	case "bytes":
-		v, err := base64.StdEncoding.DecodeString(text)
-		if digits, ok := strings.CutPrefix(text, `\x`); ok { // as psql shows them
-			v, err = hex.DecodeString(digits)
-		}
-		if err != nil {
-			return value.Value{}, fmt.Errorf("%q is not base64", text)
-		}
-		return value.BytesOf(v), nil
-	}
-	return value.Value{}, fmt.Errorf("a %s can't be looked up by text", typ)
-}
-
-// shownAs returns all values, of any type, that a table or JSON displays as the given text. A text that is a quoted
-// JSON string matches only that string.
-func shownAs(text string) []value.Value {
-	raw := json.RawMessage(text)
-	if json.Valid(raw) {
-		raw = bytes.TrimSpace(raw)
-		if raw[0] == '"' {
-			if v, err := FromJSON("string", raw); err == nil {
-				return []value.Value{v}
-			}
-		}
-	}
-	all := []value.Value{value.StringOf(text)}
-	if text == "true" || text == "false" {
-		all = append(all, value.BoolOf(text == "true"))
-	}
-	for _, typ := range []string{"int", "float", "decimal", "timestamp", "bytes"} {
-		if v, err := parseAs(typ, text); err == nil {
-			all = append(all, v, value.Canonical(v))
-		}
-	}
-	if len(raw) > 0 && json.Valid(raw) {
-		switch raw[0] {
-		case '[':
-			all = append(all, listsShownAs(text)...)
-			all = append(all, value.JSONOf(text))
-		case '{':
-			if v, err := FromJSON("any", raw); err == nil {
-				all = append(all, v, value.Canonical(v))
-			}
-			all = append(all, value.JSONOf(text))
-		}
-	}
-	return all
-}
-
-// listsShownAs returns the lists whose JSON is the given text. JSON does not say which type the elements have.
-func listsShownAs(text string) (all []value.Value) {
-	var elements []json.RawMessage
-	if json.Unmarshal([]byte(text), &elements) != nil {
-		return nil
-	}
-	for _, typ := range []string{"any", "float", "decimal", "timestamp", "bytes"} {
-		var list []value.Value
-		for _, element := range elements {
-			if v, err := FromJSON(typ, element); err == nil {
-				list = append(list, v)
-			}
-		}
-		if len(list) == len(elements) {
-			all = append(all, value.ListOf(list), value.Canonical(value.ListOf(list)))
-		}
-	}
-	return all
+	return v.String()
 }

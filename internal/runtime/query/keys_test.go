@@ -2,12 +2,14 @@ package query
 
 import (
 	"bytes"
+	"context"
 	"slices"
 	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
 
+	"github.com/tridentd/tridentd/internal/base/keytext"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/state"
 )
@@ -15,7 +17,7 @@ import (
 var undeclared = state.Schema{Name: "s", Key: []state.Column{{Name: "u", Type: "any"}, {Name: "v", Type: "any"}}}
 
 func finds(t interface{ Fatalf(string, ...any) }, text string, v value.Value) bool {
-	prefixes, err := (&Table{Schema: undeclared}).prefixes([]string{text})
+	prefixes, err := (&Table{Schema: undeclared}).Keys(context.Background(), keytext.Literal, []string{text})
 	if err != nil {
 		t.Fatalf("%q: %v", text, err)
 	}
@@ -61,8 +63,8 @@ func TestPrefixesOfUndeclared(t *testing.T) {
 		{`"\"1\""`, []value.Value{value.StringOf(`"1"`)}, nil},
 		{"2.0", []value.Value{two, value.IntOf(2), value.StringOf("2.0")}, []value.Value{value.StringOf("2")}},
 		{"null", []value.Value{value.NullValue(), value.StringOf("null")}, nil},
-		{"", []value.Value{value.StringOf(""), value.NullValue()}, nil}, // CSV shows nothing for a null
-		{`""`, []value.Value{value.StringOf("")}, []value.Value{value.NullValue()}},
+		{"", []value.Value{value.StringOf("")}, []value.Value{value.NullValue()}},
+		{"1970-01-01", []value.Value{value.StringOf("1970-01-01")}, []value.Value{value.TimeOf(0)}},
 		{"[1]", []value.Value{list, value.JSONOf("[1]"), value.StringOf("[1]")}, nil},
 		{`{"a":1}`, []value.Value{value.JSONOf(`{"a":1}`), value.StringOf(`{"a":1}`)}, nil},
 		{"18446744073709551615", []value.Value{value.UintOf(1<<64 - 1)}, nil},
@@ -79,15 +81,15 @@ func TestPrefixesOfUndeclared(t *testing.T) {
 		}
 	}
 	// All pairs, in the order of keys, each once.
-	prefixes, err := (&Table{Schema: undeclared}).prefixes([]string{"true", "true"})
+	prefixes, err := (&Table{Schema: undeclared}).Keys(t.Context(), keytext.Literal, []string{"true", "true"})
 	if err != nil || len(prefixes) != 9 || !slices.IsSortedFunc(prefixes, bytes.Compare) { // a bool, a string, and base64
 		t.Errorf("%d prefixes: %x, %v", len(prefixes), prefixes, err)
 	}
 	wide := state.Schema{Name: "s", Key: []state.Column{{Name: "u", Type: "int"}}}
-	if p, err := (&Table{Schema: wide}).prefixes([]string{"18446744073709551615"}); err != nil || !bytes.Equal(p[0], value.AppendKey(nil, value.UintOf(1<<64-1))) {
+	if p, err := (&Table{Schema: wide}).Keys(t.Context(), keytext.Literal, []string{"18446744073709551615"}); err != nil || !bytes.Equal(p[0], value.AppendKey(nil, value.UintOf(1<<64-1))) {
 		t.Errorf("an integer beyond int64: %x, %v", p, err)
 	}
-	if _, err := (&Table{Schema: undeclared}).prefixes([]string{"1", "2", "3"}); err == nil || !strings.Contains(err.Error(), "3 key values for state s, whose key has 2 columns") {
+	if _, err := (&Table{Schema: undeclared}).Keys(t.Context(), keytext.Literal, []string{"1", "2", "3"}); err == nil || !strings.Contains(err.Error(), "3 key values for state s, whose key has 2 columns") {
 		t.Errorf("%v", err)
 	}
 }
@@ -100,10 +102,22 @@ func TestAListIsFoundByItsJSON(t *testing.T) {
 			rapid.Check(t, func(rt *rapid.T) {
 				list := value.ListOf([]value.Value{draw(rt), value.NullValue(), draw(rt)})
 				text := string(value.AppendJSON(nil, list))
-				if keys, err := table.Keys([]string{text}); err != nil || !containsKey(keys, value.AppendKey(nil, list)) {
+				if keys, err := table.Keys(t.Context(), keytext.Literal, []string{text}); err != nil || !containsKey(keys, value.AppendKey(nil, list)) {
 					rt.Fatalf("%s is not found: %v", text, err)
 				}
 			})
 		})
+	}
+}
+
+func TestDeletingNeedsTheOffsetOfATime(t *testing.T) {
+	table := &Table{Schema: state.Schema{Name: "s", Key: []state.Column{{Name: "at", Type: "timestamp"}}}}
+	for _, text := range []string{"2026-01-02T00:00:00Z", "2026-01-02 02:00:00+02", "infinity", "null"} {
+		if _, err := table.KeysToDelete(t.Context(), []string{text}); err != nil {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+	if _, err := table.KeysToDelete(t.Context(), []string{"2026-01-02"}); err == nil || !strings.Contains(err.Error(), "no offset") {
+		t.Errorf("a day without an offset: %v", err)
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/keytext"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -56,12 +57,13 @@ type start struct {
 	prefix string
 }
 
-// Select returns the keys whose leading columns equal keys.
-func (t *Table) Select(keys []string) (*Selection, error) {
-	prefixes, err := t.prefixes(keys)
-	sel := &Selection{keyReader: t.keyReader(), leading: len(keys)}
-	for _, p := range prefixes {
-		sel.spans = append(sel.spans, span{Span{p, enc.PrefixEnd(p)}, p})
+// Select returns the keys whose leading columns equal keys. The spelling also applies to the selection's methods, and must
+// not be keytext.Printed.
+func (t *Table) Select(ctx context.Context, spelling keytext.Spelling, keys []string) (*Selection, error) {
+	prefixes, err := t.Keys(ctx, spelling, keys)
+	sel := &Selection{keyReader: t.keyReader(spelling), leading: len(keys)}
+	for _, sp := range spansOf(prefixes) {
+		sel.spans = append(sel.spans, span{sp, sp.From})
 	}
 	return sel, err
 }
@@ -106,7 +108,7 @@ func (s *Selection) Range(prefix, from, to string) error {
 		if text == "" {
 			continue
 		}
-		v, err := s.bound(s.leading, text)
+		v, err := s.bound(text)
 		if err != nil {
 			return s.errorf("key column %s: %w", column.Name, err)
 		}
@@ -128,17 +130,32 @@ func (s *Selection) Range(prefix, from, to string) error {
 	return nil
 }
 
+// bound reads the limit of a range. In a column of type any, that is a JSON value or else a string.
+func (s *Selection) bound(text string) (value.Value, error) {
+	if s.schema.Key[s.leading].Type != "any" || s.texts != nil {
+		readings, err := s.read(s.leading, text)
+		if err != nil {
+			return value.Value{}, err
+		}
+		return readings[0][0], nil
+	}
+	if v, err := FromJSON("any", []byte(text)); err == nil {
+		return value.Canonical(v), nil
+	}
+	return value.StringOf(text), nil
+}
+
 // Match keeps the keys that meet a condition COLUMN=TEXT.
 func (s *Selection) Match(condition string) error {
 	column, text, err := s.cutCondition(condition)
 	if err != nil {
 		return err
 	}
-	values, err := s.meanings(column, text)
+	readings, err := s.read(column, text)
 	if err != nil {
 		return s.errorf("key column %s: %w", s.schema.Key[column].Name, err)
 	}
-	s.matches = append(s.matches, match{column, encodeEach(values)})
+	s.matches = append(s.matches, match{column, encodeEach(readings[0])})
 	return nil
 }
 
@@ -173,8 +190,8 @@ func (s *Selection) Containing(text string) {
 	}
 	s.contains = strings.ToLower(text)
 	for column := range s.schema.Key {
-		values, _ := s.meanings(column, text) // the text need not fit every column
-		values = slices.DeleteFunc(values, func(v value.Value) bool {
+		readings, _ := s.read(column, text) // the text need not fit every column
+		values := slices.DeleteFunc(slices.Concat(readings...), func(v value.Value) bool {
 			return !v.IsNull() && v.Kind() != value.Decimal && v.Kind() != value.Time
 		})
 		s.named = append(s.named, match{column, encodeEach(values)})
@@ -283,4 +300,20 @@ func (s *Selection) Has(key []byte) bool {
 	}
 	contains := func(text string) bool { return strings.Contains(strings.ToLower(text), s.contains) }
 	return slices.ContainsFunc(slices.Concat(shown...), contains) || slices.ContainsFunc(s.named, holds)
+}
+
+// shown returns the texts that tables and the console show for each column of a key. It may modify the key.
+func (s *Selection) shown(key []value.Value) [][]string {
+	if s.texts != nil {
+		s.texts.Convert(key)
+	}
+	all := make([][]string, len(key))
+	for i, v := range key {
+		text := string(value.AppendText(nil, v))
+		all[i] = []string{text}
+		if v.Kind() == value.Time {
+			all[i] = append(all[i], strings.Replace(text, "T", " ", 1))
+		}
+	}
+	return all
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/keytext"
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/base/staleness"
 	"github.com/tridentd/tridentd/internal/base/value"
@@ -208,12 +209,12 @@ func (t *Table) CheckAtLeast(ctx context.Context) error {
 }
 
 // Write writes the rows that Rows would select to w, but for the timers of an updater one row for each timer. It
-// validates the request before it calls w.Begin.
+// validates the request before it calls w.Begin. The keys have the spelling of the context.
 func (t *Table) Write(ctx context.Context, keys []string, w RowWriter) error {
 	if err := cmp.Or(t.Check(ctx), t.CheckAtLeast(ctx)); err != nil {
 		return err
 	}
-	prefixes, err := t.prefixes(keys)
+	prefixes, err := t.Keys(ctx, keytext.Of(ctx), keys)
 	if err != nil {
 		return err
 	}
@@ -241,7 +242,7 @@ func (t *Table) Write(ctx context.Context, keys []string, w RowWriter) error {
 // Rows passes the rows whose leading key columns equal keys (all rows if there are none) to emit. The row may be used
 // until emit returns.
 func (t *Table) Rows(ctx context.Context, keys []string, emit func(row []value.Value) error) error {
-	prefixes, err := t.prefixes(keys)
+	prefixes, err := t.Keys(ctx, keytext.Literal, keys)
 	if err != nil {
 		return err
 	}
@@ -250,12 +251,8 @@ func (t *Table) Rows(ctx context.Context, keys []string, emit func(row []value.V
 
 // rowsAs is Rows for encoded prefixes, with each row converted by texts, unless that is nil.
 func (t *Table) rowsAs(ctx context.Context, texts Texts, prefixes [][]byte, emit func(row []value.Value) error) error {
-	spans := make([]Span, len(prefixes))
-	for i, prefix := range prefixes {
-		spans[i] = Span{prefix, enc.PrefixEnd(prefix)}
-	}
 	var row []value.Value
-	for r, err := range t.ScanSpans(ctx, spans) {
+	for r, err := range t.ScanSpans(ctx, spansOf(prefixes)) {
 		if err != nil {
 			return err
 		}

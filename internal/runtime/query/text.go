@@ -36,6 +36,8 @@ type Texts interface {
 	Convert(row []value.Value)
 	// Parse returns the stored value that a text stands for in a column.
 	Parse(column int, text string) (value.Value, error)
+	// WithOffset returns the full spelling of a text whose value depends on a time zone other than UTC, and otherwise "".
+	WithOffset(column int, text string) string
 }
 
 // Texts returns the converter between the table's values and their text. It returns nil unless t is a table, a view or

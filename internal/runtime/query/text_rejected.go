@@ -53,3 +53,6 @@ func (t rejectedTexts) Convert(row []value.Value) {
 func (rejectedTexts) Parse(int, string) (value.Value, error) {
 	return value.Value{}, errors.ErrUnsupported
 }
+
+// WithOffset implements Texts. The key has no time.
+func (rejectedTexts) WithOffset(int, string) string { return "" }

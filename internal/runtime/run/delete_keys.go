@@ -102,7 +102,7 @@ func findKeys(
 	}
 	size := 0
 	for _, texts := range given {
-		meanings, err := encodeKey(table, texts, order)
+		meanings, err := encodeKey(ctx, table, texts, order)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -124,12 +124,12 @@ func findKeys(
 }
 
 // encodeKey returns the keys that some texts can mean. There are several only if a column has no fixed type.
-func encodeKey(table *query.Table, texts []string, order []int) (meanings []string, _ error) {
+func encodeKey(ctx context.Context, table *query.Table, texts []string, order []int) (meanings []string, _ error) {
 	if schema := table.Schema; len(texts) != len(schema.Key) {
 		return nil, errBadDeletion("key %q: pass one value for each key column of %s: %s",
 			texts, phrase.State(schema.Name), strings.Join(deletion.ColumnNames(schema.Key), ", "))
 	}
-	all, err := table.LiteralKeys(texts)
+	all, err := table.KeysToDelete(ctx, texts)
 	for _, key := range all {
 		meanings = append(meanings, deletion.Reorder(string(key), order))
 	}

@@ -151,6 +151,8 @@ func roundTrip(t *testing.T, columns []column, j *e2e.Job) {
 		view := fmt.Sprint("v", i)
 		schema := states[slices.IndexFunc(states, func(s state.Schema) bool { return s.Name == view })]
 		for n, texts := range printedKeys(t, j, view, len(c.values)+1) {
+			// An empty argument is never a null.
+			texts = slices.DeleteFunc(texts, func(text string) bool { return text == "" })
 			for _, text := range texts {
 				checkQuery(t, j, c, view, text, n)
 			}
@@ -259,10 +261,11 @@ CREATE MATERIALIZED VIEW days AS SELECT date_trunc('day', at) AS day, count(*) A
 
 	prints("2026-01-05T15:00:00Z,1\n", "days", "2026-01-06")
 	prints("", "prices", "5.004") // it is not rounded to the column's scale
-	prints(",2\nnull,1\n", "names", "null")
+	prints("null,1\n", "names", "null")
 	prints("null,1\n", "names", `"null"`)
-	j.Tells(j.Succeeds("explain", "names", "null"), "n=2")
-	j.Tells(j.Succeeds("explain", "names", `"null"`), "n=1")
+	prints(",2\n", "names", "NULL")
+	j.Tells(j.Succeeds("explain", "names", "NULL"), "n=2")
+	j.Tells(j.Succeeds("explain", "names", "null"), "n=1")
 
 	for _, partition := range []string{"t.jsonl-0", "t/t.jsonl-0"} {
 		j.Tells(j.Succeeds("ledger", "--offset", partition+":1", "--format", "json"), `"t.jsonl"`)
