@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -200,10 +201,14 @@ type DeadLetters struct {
 
 func (p *params) partitions() PartitionFilter {
 	f := PartitionFilter{Source: p.Get("source"), Topic: p.Get("topic"), Number: -1}
-	if text := p.Get("partition"); strings.LastIndexByte(text, '-') > 0 {
+	text := p.Get("partition")
+	switch number, err := strconv.ParseUint(text, 10, 31); {
+	case err == nil:
+		f.Number = int32(number)
+	case strings.LastIndexByte(text, '-') > 0:
 		f.Name = text
-	} else {
-		f.Number = int32(p.number("partition", -1, 0, math.MaxInt32))
+	case text != "":
+		p.reject("partition", text, "a partition's number, or its name such as orders-3")
 	}
 	return f
 }
@@ -243,7 +248,18 @@ func findBatch(ctx context.Context, a Auditor, p *params) (any, error) {
 	case when != "":
 		return shownEntry(a.EntryAt(ctx, at))
 	}
-	return shownEntry(a.EntryWith(ctx, in, offset))
+	e, err := a.EntryWith(ctx, in, offset)
+	if err != nil {
+		return nil, err
+	}
+	index := slices.IndexFunc(e.Ranges, func(r txstate.RangeEntry) bool { return in.Matches(r.Partition) })
+	return foundEntry{LedgerEntryOf(e), index}, nil
+}
+
+// foundEntry is the entry that has an offset.
+type foundEntry struct {
+	LedgerEntry
+	Range int `json:"found_range"` // the index of the range with that offset
 }
 
 func shownEntry(e *txstate.Entry, err error) (any, error) {

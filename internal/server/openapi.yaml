@@ -251,6 +251,7 @@ paths:
       parameters:
         - {$ref: "#/components/parameters/name"}
         - {$ref: "#/components/parameters/key"}
+        - {$ref: "#/components/parameters/spelling"}
         - {$ref: "#/components/parameters/_at_least"}
         - {$ref: "#/components/parameters/_timeout"}
       responses:
@@ -266,6 +267,7 @@ paths:
       parameters:
         - {$ref: "#/components/parameters/name"}
         - {$ref: "#/components/parameters/key"}
+        - {$ref: "#/components/parameters/spelling"}
         - {$ref: "#/components/parameters/prefix"}
         - {$ref: "#/components/parameters/from"}
         - {$ref: "#/components/parameters/to"}
@@ -287,6 +289,7 @@ paths:
       parameters:
         - {$ref: "#/components/parameters/name"}
         - {$ref: "#/components/parameters/key"}
+        - {$ref: "#/components/parameters/spelling"}
         - {$ref: "#/components/parameters/prefix"}
         - {$ref: "#/components/parameters/from"}
         - {$ref: "#/components/parameters/to"}
@@ -313,6 +316,7 @@ paths:
       parameters:
         - {$ref: "#/components/parameters/name"}
         - {$ref: "#/components/parameters/key"}
+        - {$ref: "#/components/parameters/spelling"}
         - {$ref: "#/components/parameters/prefix"}
         - {$ref: "#/components/parameters/from"}
         - {$ref: "#/components/parameters/to"}
@@ -357,6 +361,7 @@ paths:
       parameters:
         - {$ref: "#/components/parameters/name"}
         - {$ref: "#/components/parameters/key"}
+        - {$ref: "#/components/parameters/spelling"}
         - {name: id, in: query, description: A row's id, schema: {type: string}}
         - {name: from, in: query, description: The first txid of interest; by default 1000 before the last, schema: {type: integer}}
         - name: before
@@ -412,6 +417,7 @@ paths:
         - {name: q, in: query, required: true, schema: {type: string}}
         - {$ref: "#/components/parameters/state"}
         - {$ref: "#/components/parameters/key"}
+        - {$ref: "#/components/parameters/spelling"}
         - {$ref: "#/components/parameters/prefix"}
         - {$ref: "#/components/parameters/from"}
         - {$ref: "#/components/parameters/to"}
@@ -419,7 +425,7 @@ paths:
         - {$ref: "#/components/parameters/starts_with"}
         - {$ref: "#/components/parameters/contains"}
         - {$ref: "#/components/parameters/windows"}
-        - {name: format, in: query, description: Makes the result an attachment, schema: {enum: [json, csv], default: json}}
+        - {name: format, in: query, description: "CSV is an attachment, and so is JSON with `state`", schema: {enum: [json, csv], default: json}}
         - {$ref: "#/components/parameters/_at_least"}
         - {$ref: "#/components/parameters/_timeout"}
       responses:
@@ -431,6 +437,7 @@ paths:
       parameters:
         - {$ref: "#/components/parameters/state"}
         - {$ref: "#/components/parameters/key"}
+        - {$ref: "#/components/parameters/spelling"}
         - {$ref: "#/components/parameters/prefix"}
         - {$ref: "#/components/parameters/from"}
         - {$ref: "#/components/parameters/to"}
@@ -438,7 +445,7 @@ paths:
         - {$ref: "#/components/parameters/starts_with"}
         - {$ref: "#/components/parameters/contains"}
         - {$ref: "#/components/parameters/windows"}
-        - {name: format, in: query, description: Makes the result an attachment, schema: {enum: [json, csv], default: json}}
+        - {name: format, in: query, description: "CSV is an attachment, and so is JSON with `state`", schema: {enum: [json, csv], default: json}}
         - {$ref: "#/components/parameters/_at_least"}
         - {$ref: "#/components/parameters/_timeout"}
       requestBody: {content: {application/sql: {schema: {type: string}}}}
@@ -453,6 +460,7 @@ paths:
         - {name: q, in: query, required: true, schema: {type: string}}
         - {$ref: "#/components/parameters/state"}
         - {$ref: "#/components/parameters/key"}
+        - {$ref: "#/components/parameters/spelling"}
         - {$ref: "#/components/parameters/prefix"}
         - {$ref: "#/components/parameters/from"}
         - {$ref: "#/components/parameters/to"}
@@ -609,7 +617,7 @@ paths:
               type: object
               required: [keys]
               properties:
-                keys: {type: array, items: {type: array, items: {type: string}}, description: A text for each key column of each key}
+                keys: {type: array, items: {type: array, items: {type: string}}, description: "A literal text for each key column of each key. A time needs an offset, unless the pipeline is in SQL and its zone is UTC."}
                 dry_run: {type: boolean, description: Only check the request}
       responses:
         "200":
@@ -699,6 +707,14 @@ components:
     limit: {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 10000, default: 100}}
     kind: {name: kind, in: query, schema: {enum: [bad, late, future]}}
     key: {name: key, in: query, description: The values of the leading key columns in order, schema: {type: array, items: {type: string}}}
+    spelling:
+      name: spelling
+      in: query
+      description: >-
+        Without it, keys are literal. shown: as in the console, null and NULL are a null, and a string may be in the quotes
+        of JSON. printed: as in the commands, a key without a row is read as their formats print it. Only
+        /states/{name} and its explain take printed.
+      schema: {enum: [shown, printed]}
     prefix: {name: prefix, in: query, description: The next key column (a string) starts with this text, schema: {type: string}}
     from: {name: from, in: query, description: The next key column is at least this value, schema: {type: string}}
     to: {name: to, in: query, description: The next key column is less than this value, schema: {type: string}}
@@ -733,10 +749,10 @@ components:
                 items: {$ref: "#/components/schemas/Position"}
   schemas:
     Position:
-      description: Both count from 1, and the column counts characters
+      description: A mistake. Its line and its column count from 1, and the column counts characters.
       type: object
-      required: [line, column]
-      properties: {line: {type: integer}, column: {type: integer}}
+      required: [line, column, message]
+      properties: {line: {type: integer}, column: {type: integer}, message: {type: string}}
     Error:
       type: object
       required: [kind, code, message]
@@ -1321,6 +1337,7 @@ components:
       required: [txid, attempt, epoch, attempts, time, committed, seed, records, bytes, filtered, rejected, late, future,
         dead, ranges, states, chain, semantics, build, arch, plan, took_seconds]
       properties:
+        found_range: {type: integer, description: "From a search by offset, the index of the range that has it"}
         txid: {type: integer}
         attempt: {type: string, description: epoch.n}
         epoch: {type: integer}

@@ -77,10 +77,10 @@ func (p *params) within() (sel Selection) {
 
 func (s *Server) sql(b Computing, w http.ResponseWriter, r *http.Request) {
 	p, encode := paramsOf(r), acceptedRows(r)
-	if format := p.choice("format", "json", "csv"); format != "" {
-		encode = func(out *stream) rowEncoder { return newAttachment(out, cmp.Or(p.Get("state"), "query"), format) }
+	format, within := p.choice("format", "json", "csv"), p.within()
+	if format == "csv" || format == "json" && within.State != "" {
+		encode = func(out *stream) rowEncoder { return newAttachment(out, cmp.Or(within.State, "query"), format) }
 	}
-	within := p.within()
 	q, err := sqlOf(w, r, p)
 	if err != nil {
 		s.fail(w, err)

@@ -144,6 +144,15 @@ func TestAdHocQueries(t *testing.T) {
 	w.answers("GET sql/rows?limit=3&q="+q, 200, `"more":false`)
 	w.answers(fmt.Sprintf("GET sql?_at_least=%d&_timeout=10ms&q=%s", txid+1, q), 504, "has not committed within 10ms")
 	w.answers("GET sql?q=TRUNCATE+bids", 400, "cannot change anything")
+	w.answers("GET batches/find?partition=abc&offset=0", 400, "or its name such as")
+	for params, isAttachment := range map[string]bool{"format=json": false, "format=csv": true, "format=json&state=sums": true} {
+		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, w.url+"sql?q="+q+"&"+params, http.NoBody)
+		w.check(err)
+		resp, err := http.DefaultClient.Do(r)
+		w.check(err)
+		w.check(resp.Body.Close())
+		w.equal(params+" is an attachment", resp.Header.Get("Content-Disposition") != "", isAttachment)
+	}
 
 	post := func(text string) *http.Response {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, w.url+"sql", strings.NewReader(text))
