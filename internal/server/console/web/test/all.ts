@@ -8,5 +8,6 @@ import "./browser-current.test";
 import "./browser-kafka.test";
 import "./browser-large.test";
 import "./browser-search.test";
+import "./browser-selection.test";
 import "./browser-sql.test";
 import "./browser-waits.test";

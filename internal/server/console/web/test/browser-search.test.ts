@@ -5,6 +5,7 @@ import type { AddressInfo } from "node:net";
 import { text as readText } from "node:stream/consumers";
 import { after, afterEach, before, describe, test } from "node:test";
 import type * as S from "../src/api/schema";
+import { keyText } from "../src/lib/value";
 import { type Daemon, READER_TOKEN, start } from "./daemon";
 import {
   cells,
@@ -24,7 +25,7 @@ import {
 
 /** Each type has a view whose second key column holds these values and a null. */
 const TYPES: [string, unknown[]][] = [
-  ["text", ["a\nb", "", "x "]],
+  ["text", ["a\nb", "", "x ", "null", '"x "', "a*"]],
   ["char(4)", ["ab"]],
   ["numeric(12,2)", [5]],
   ["real", [0.1]],
@@ -62,7 +63,11 @@ const lines = (records: object[]) => records.map((record) => `${JSON.stringify(r
 const files = {
   "shop.sql": shop,
   "typed.jsonl": lines(
-    [0, 1, 2, 3].map((n) => ({ g: "g", n, ...Object.fromEntries(TYPES.map(([, values], i) => [`c${i}`, values[n]])) })),
+    [0, 1, 2, 3, 4, 5, 6].map((n) => ({
+      g: "g",
+      n,
+      ...Object.fromEntries(TYPES.map(([, values], i) => [`c${i}`, values[n]])),
+    })),
   ),
   "orders.jsonl": lines([
     { id: 1, shop: "east", who: "ann", amount: 30, at: "2026-01-05T20:00:00Z", note: { z: 1 } },
@@ -107,7 +112,7 @@ describe("searching, sorting, plotting and downloading", () => {
     const counts = "SELECT (SELECT count(*) FROM readings) + (SELECT count(*) FROM orders) + count(*) AS n FROM v0";
     await same(
       () => daemon.get(`sql?q=${encodeURIComponent(counts)}`),
-      () => [{ n: DAYS + 4 + 4 }],
+      () => [{ n: DAYS + 4 + 7 }],
     );
     await page.goto(daemon.url);
     await signIn(READER_TOKEN);
@@ -124,9 +129,12 @@ describe("searching, sorting, plotting and downloading", () => {
     for (const [i, [type]] of TYPES.entries()) {
       const { rows } = await daemon.get<S.Page>(`states/v${i}/rows?text=true`);
       for (const [, key, n] of rows.map((row) => row.cells)) {
-        const text = encodeURIComponent(key === "" ? '""' : String(key));
-        const whole = [`key=g&key=${text}`, `match=k=${text}`];
-        const parts = key ? [`starts_with=k=${text}`, `contains=${text}`] : [];
+        const text = encodeURIComponent(keyText(key ?? null, "string", type));
+        const whole = [`key=g&key=${text}`, `match=k=${text}`].map((params) => `${params}&spelling=shown`);
+        // The other texts are also parts of further keys.
+        const isDistinct = key && (type !== "text" || key === "a\nb");
+        const part = encodeURIComponent(String(key));
+        const parts = isDistinct ? [`starts_with=k=${part}`, `contains=${part}`] : [];
         for (const params of [...whole, ...parts]) {
           const found = await daemon.get<S.Page>(`states/v${i}/rows?text=true&${params}`);
           const inSQL = await daemon.get<S.Result>(`sql/rows?text=true&q=TABLE+v${i}&state=v${i}&${params}`);
@@ -170,7 +178,7 @@ describe("searching, sorting, plotting and downloading", () => {
     await fill("g", "g");
     await fill("k", "null");
     await click("button", "Explain");
-    await same(textOf(stat("n")), () => "3");
+    await same(textOf(stat("n")), () => "6");
 
     await visit("v0");
     await page.locator("tr", { hasText: '"a\\nb"' }).getByRole("link", { name: "Explain" }).click();

@@ -53,7 +53,10 @@ async function request(url: string, init: RequestInit): Promise<Response> {
     forgetTxid(); // a restore has undone it, or the process has stopped before it
     return request(url, init);
   }
-  throw new ApiError(response.status, message, body.error?.remedy, body.positions);
+  // The daemon would advise a longer timeout, for which the console has no field.
+  const isSlowSQL = body.error?.code === "timeout" && url.startsWith(apiURL("sql"));
+  const remedy = isSlowSQL ? "select fewer rows by the leading key columns, or try again" : body.error?.remedy;
+  throw new ApiError(response.status, message, remedy, body.positions);
 }
 
 /** A GET request whose answer has type T. */
@@ -79,8 +82,8 @@ export async function send(method: "POST" | "DELETE", url: string): Promise<void
 }
 
 /** Saves an answer as a file once all of it has arrived. A link would neither carry the token nor report a failure. */
-export async function download(url: string): Promise<void> {
-  const response = await request(url, {});
+export async function download(url: string, signal: AbortSignal): Promise<void> {
+  const response = await request(url, { signal });
   const content = await response.blob().catch(() => {
     const remedy = "try again; if it breaks off again, select fewer rows, or run `tridentd query` to see the cause";
     throw new ApiError(0, "the download broke off before its last row, so nothing was saved", remedy);

@@ -35,12 +35,16 @@ export const api = {
   }),
   rows: (state: string, params: Params) => stateQuery<S.Page>(state, "rows", params),
   diff: (state: string, params: Params) => stateQuery<S.Diff>(state, "diff", { ...params, text: true }),
-  explain: (state: string, params: Params) => stateQuery<S.Explanation>(state, "explain", { ...params, text: true }),
+  explain: (state: string, params: Params) =>
+    stateQuery<S.Explanation>(state, "explain", { ...params, text: true, spelling: "shown" }),
   rejected: (params: Params) => query<S.RejectedRows>("rejected", params),
   deadLetters: (params: Params) => query<S.DeadLetters>("dead-letters", params),
   savepoints: () => query<S.Savepoints>("savepoints"),
   verification: () => query<S.Verification>("verify"),
 };
+
+/** The most time that the daemon gives a query before its first row. */
+const LONGEST_TIMEOUT = "10m";
 
 export const actions = {
   pause: () => send("POST", apiURL("pause")),
@@ -48,7 +52,10 @@ export const actions = {
   createSavepoint: (name?: string) => send("POST", apiURL("savepoints", { name })),
   verify: () => send("POST", apiURL("verify")),
   cancelVerification: () => send("DELETE", apiURL("verify")),
+  /** Removes the API's cookie, with which the console would still be let in after it has forgotten its tokens. */
   endSession: () => send("DELETE", apiURL("session")),
-  downloadSQL: (q: string, params: Params) => download(apiURL("sql", { ...params, q })),
-  downloadState: (state: string, params: Params) => download(stateURL(state, "download", params)),
+  downloadSQL: (q: string, params: Params, signal: AbortSignal) =>
+    download(apiURL("sql", { ...params, q, _timeout: LONGEST_TIMEOUT }), signal),
+  downloadState: (state: string, params: Params, signal: AbortSignal) =>
+    download(stateURL(state, "download", params), signal),
 };

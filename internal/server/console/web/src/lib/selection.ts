@@ -10,7 +10,7 @@ export type Selection = {
   /** The search field of each key column. */
   key: string[];
   contains: string;
-  /** How many of the newest windows, or "all". Without it, each tab has its own default. */
+  /** How many of the newest windows, or "all". Without it, see `withWindows`. */
   windows?: string;
   /** A condition in SQL. */
   where: string;
@@ -22,7 +22,7 @@ export type Selection = {
 export const selectionIn = (params: URLSearchParams): Selection => ({
   key: params.getAll("key"),
   contains: params.get("contains") ?? "",
-  windows: params.get("windows") ?? undefined,
+  windows: params.get("windows") || undefined,
   where: params.get("where") ?? "",
   by: params.get("by") ?? undefined,
   desc: params.has("desc"),
@@ -59,13 +59,25 @@ export function keyParams(columns: Column[], texts: string[]): KeyParams {
   return params;
 }
 
+/** A tab opens at its `newest` windows. A search, a filter and an order cover all, unless the user has chosen some. */
+export function withWindows(selection: Selection, newest: string): Selection {
+  const isPlain = !searchesKeys(selection) && !needsSQL(selection);
+  return { ...selection, windows: selection.windows ?? (isPlain ? newest : "all") };
+}
+
 const windowsOf = (state: StateSchema, { windows }: Selection) =>
   state.window && windows !== "all" ? windows : undefined;
+
+/** A sentence that says to which windows the rows are limited, if they are. */
+export function windowsNote(state: StateSchema, selection: Selection): string {
+  const windows = windowsOf(state, selection);
+  return windows ? ` Only the last ${windows} windows are shown.` : "";
+}
 
 /** The parameters that select the keys. The routes of a state and those of SQL take the same ones. */
 export function paramsOf(state: StateSchema, selection: Selection): Params {
   const { key, contains } = selection;
-  return { ...keyParams(state.key ?? [], key), contains, windows: windowsOf(state, selection) };
+  return { ...keyParams(state.key ?? [], key), contains, windows: windowsOf(state, selection), spelling: "shown" };
 }
 
 /** Whether `queryOf` returns the selected rows even without the parameters of `paramsOf`. */

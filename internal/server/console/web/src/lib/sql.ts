@@ -60,7 +60,7 @@ export function sorted(text: string, order: Order): string {
 }
 
 /** The index in a text of a position that the daemon has reported. Its columns count code points. */
-export function offsetOf(text: string, { line, column }: Position): number {
+export function offsetOf(text: string, { line, column }: Pick<Position, "line" | "column">): number {
   const lines = text.split("\n").slice(0, line);
   const last = [...(lines.pop() ?? "")].slice(0, column - 1).join("");
   return [...lines, last].join("\n").length;

@@ -27,15 +27,17 @@ function valueJSON(value: Value): string {
 /** The value as JSON, but without the quotes around a string. */
 export const valueText = (value: Value): string => (typeof value === "string" ? value : valueJSON(value));
 
-/** Strings that look like a null or like nothing, or that have characters which cannot be seen or typed. */
-const MISLEADING = /^(null|NULL)?$|^\s|\s$|\s\s|\p{Cc}/u;
+/** Strings that a search would take for a null, a quoted string or a prefix. */
+const RESERVED = /^(null|NULL)$|^"|\*$/;
+/** Strings that look like nothing, or that have characters which cannot be seen or typed. */
+const INVISIBLE = /^$|^\s|\s$|\s\s|\p{Cc}/u;
 
 /** A value of a key column as text that finds it again. It is in the quotes of JSON if it would not without them. */
 export function keyText(value: Value, type: string, sqlType?: string): string {
+  if (sqlType === "jsonb") return value === null ? "NULL" : valueText(value); // its quotes and its null are JSON's
+  if (typeof value !== "string") return valueText(value);
   const isText = sqlType ? /^(text|varchar|citext)(\(\d+\))?$/.test(sqlType) : type === "string" || type === "any";
-  if (typeof value !== "string" || !isText) return valueText(value);
-  const looksQuoted = type === "any" && value.startsWith('"');
-  return MISLEADING.test(value) || looksQuoted ? JSON.stringify(value) : value;
+  return RESERVED.test(value) || (isText && INVISIBLE.test(value)) ? JSON.stringify(value) : value;
 }
 
 /** The value as a number to plot, or null if it is not a finite number. */

@@ -14,6 +14,7 @@ import { toggleTheme } from "../lib/theme";
 import { Button } from "../ui/controls";
 import { Badge, Empty, Failure, Loading, Notice } from "../ui/feedback";
 import { Icon } from "../ui/Icon";
+import { DownloadNotice } from "../views/Download";
 import { HealthNotice } from "../views/Overview";
 import { Shortcuts } from "./Shortcuts";
 import { nameOf, sections } from "./sections";
@@ -85,6 +86,7 @@ export function Shell({ signOut }: { signOut: () => void }) {
       <main ref={main} tabIndex={-1}>
         {health && (lost || id === "overview" || health.tone === "error") && <HealthNotice health={health} />}
         <Failure error={pausing.error} />
+        <DownloadNotice />
         {status?.file && !lost && <FileNotice file={status.file} />}
         {!section && <Empty title="There is no such page" />}
         {section && !status && !lost && <Loading />}

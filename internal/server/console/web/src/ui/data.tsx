@@ -25,7 +25,7 @@ export function Cell({ value = null, type }: { value: Value | undefined; type: s
 
 /** One value of a key, which is shown so that a search for it finds the row. */
 export function KeyCell({ value = null, type, sqlType }: { value?: Value; type: string; sqlType?: string }) {
-  return <Cell value={value === null ? null : keyText(value, type, sqlType)} type={type} />;
+  return <Cell value={value === null && sqlType !== "jsonb" ? null : keyText(value, type, sqlType)} type={type} />;
 }
 
 const roundedFloat = (n: number) => (Math.abs(n) >= 1 ? n.toFixed(4) : n.toPrecision(5));

@@ -4,12 +4,16 @@ import { generation } from "../api/live";
 import { route } from "../lib/route";
 import { useStore } from "../lib/store";
 
-/** Keeps the last page while the next one loads, so that the scroll position and the keyboard focus stay. */
-export function useKept<T>(page: Resource<T>): Resource<T> {
-  const run = useStore(generation);
-  const last = useRef({ run, data: page.data });
-  if (page.data !== undefined || page.error || last.current.run !== run) last.current = { run, data: page.data };
-  return { ...page, data: last.current.data };
+/**
+ * Keeps the last page while the next one loads, so that the scroll position and the keyboard focus stay. It returns the
+ * number of the page that it shows, and drops a page of another `list`.
+ */
+export function useKept<T>(answer: Resource<T>, page = 1, list = ""): Resource<T> & { page: number } {
+  const scope = `${useStore(generation)} ${list}`;
+  const last = useRef({ scope, page, data: answer.data });
+  if (answer.data !== undefined || answer.error || last.current.scope !== scope)
+    last.current = { scope, page, data: answer.data };
+  return { ...answer, data: last.current.data, page: last.current.page };
 }
 
 /** Returns a function that reports whether a row was not among the rows of the previous answer. */

@@ -1,45 +1,59 @@
-import { useState } from "preact/hooks";
-import { useAction } from "../api/hooks";
+import { useEffect } from "preact/hooks";
+import { type ApiError, asApiError } from "../api/client";
+import { type Route, route } from "../lib/route";
+import { Store, useStore } from "../lib/store";
 import { Button } from "../ui/controls";
 import { Failure, Notice } from "../ui/feedback";
 
-export type Format = "csv" | "json";
+type Format = "csv" | "json";
+type Download = (format: Format, signal: AbortSignal) => Promise<void>;
 
 const GUARD =
   "Text that begins with =, +, - or @ has a quote (') before it, so that no spreadsheet runs it as a formula.";
 
-/** Returns the buttons that download rows, and the notice that says how the last download went. */
-export function useDownload(formats: Format[], download: (format: Format) => Promise<void>) {
-  const action = useAction();
-  const [saved, setSaved] = useState<Format>();
+/** The last download. It goes on when the user leaves its page, and its outcome is shown where the user then is. */
+const last = new Store<{ running?: AbortController; endedAt?: Route; saved?: Format; error?: ApiError }>({});
 
-  async function save(format: Format) {
-    setSaved(undefined);
-    await download(format);
-    setSaved(format);
+async function save(download: Download, format: Format) {
+  const running = new AbortController();
+  last.set({ running });
+  try {
+    await download(format, running.signal);
+    last.set({ endedAt: route.value, saved: format });
+  } catch (cause) {
+    last.set(running.signal.aborted ? {} : { endedAt: route.value, error: asApiError(cause) });
   }
+}
 
-  const buttons = formats.map((format) => (
+const cancel = () => last.value.running?.abort();
+
+export function DownloadButtons({ formats, download }: { formats: Format[]; download: Download }) {
+  const { running } = useStore(last);
+  return formats.map((format) => (
     <Button
       key={format}
       icon="download"
       title={`Download all pages of these rows. ${format === "csv" ? GUARD : ""}`.trim()}
-      disabled={action.busy}
-      onClick={() => action.run(() => save(format))}
+      disabled={running !== undefined}
+      onClick={() => save(download, format)}
     >
       {format.toUpperCase()}
     </Button>
   ));
-  const notice = (
-    <>
-      {action.busy && <Notice tone="info" title="Downloading the rows" />}
-      <Failure error={action.error} />
-      {saved === "csv" && (
-        <Notice tone="info" title="The rows have been downloaded">
-          {GUARD}
-        </Notice>
-      )}
-    </>
+}
+
+/** Says how the last download is going. Signing out removes it, which cancels the download. */
+export function DownloadNotice() {
+  const { running, endedAt, saved, error } = useStore(last);
+  const visit = useStore(route);
+  useEffect(() => cancel, []);
+  if (running)
+    return <Notice tone="info" title="Downloading the rows" action={<Button onClick={cancel}>Cancel</Button>} />;
+  if (endedAt !== visit) return null;
+  if (saved !== "csv") return <Failure error={error} />;
+  return (
+    <Notice tone="info" title="The rows have been downloaded">
+      {GUARD}
+    </Notice>
   );
-  return { buttons, notice };
 }

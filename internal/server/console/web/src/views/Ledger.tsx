@@ -71,14 +71,8 @@ function Find() {
       return navigate(["ledger", txid]);
     }
     const [source, topic, partition, offset] = ["source", "topic", "partition", "offset"].map(value);
-    const { txid, ranges } = await get(api.findBatch({ source, topic, partition, offset }));
-    const range = ranges.find(
-      (r) =>
-        r.source === (source || r.source) &&
-        r.topic === (topic || r.topic) &&
-        (!partition ||
-          [`${r.partition}`, `${r.topic}-${r.partition}`, `${r.source}/${r.topic}-${r.partition}`].includes(partition)),
-    );
+    const { txid, ranges, found_range = -1 } = await get(api.findBatch({ source, topic, partition, offset }));
+    const range = ranges[found_range];
     location.hash = range ? recordsHref(txid, range, Number(offset)) : href(["ledger", txid]);
   }
 

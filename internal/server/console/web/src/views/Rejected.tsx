@@ -88,7 +88,7 @@ function Causes({ causes }: { causes: NonNullable<Status["rejected"]> }) {
 
 function KeptRows({ kind }: { kind: string }) {
   const { cursor, page, pager } = useCursor();
-  const answer = useKept(useQuery(api.rejected({ kind, cursor, limit: PAGE_SIZE }), REFRESH_MS));
+  const answer = useKept(useQuery(api.rejected({ kind, cursor, limit: PAGE_SIZE }), REFRESH_MS), page, kind);
   return (
     <Card
       title="Rows"
@@ -108,7 +108,7 @@ function KeptRows({ kind }: { kind: string }) {
               <Empty icon="ok" title={`No ${kind || "rejected"} rows${next ? " on this page" : ""}`} />
             )}
             <Pager {...pager(next)}>
-              Page {page}, as of txid <TxidLink txid={txid} />
+              Page {answer.page}, as of txid <TxidLink txid={txid} />
             </Pager>
           </>
         )}

@@ -9,7 +9,7 @@ import { Cell, heading, TxidLink } from "../ui/data";
 import { Empty, Loaded, Notice, RowWarnings } from "../ui/feedback";
 import { useChanged, useKept } from "../ui/paging";
 import { type Column, Table } from "../ui/Table";
-import { useDownload } from "./Download";
+import { DownloadButtons } from "./Download";
 
 interface Props {
   text: string;
@@ -24,7 +24,9 @@ export function Result({ text, limit, refreshMs, onMistakes }: Props) {
   const [order, setOrder] = useState<Order>();
   const query = order ? sorted(text, order) : text;
   const answer = useKept(useQuery(api.sql(query, limit), refreshMs));
-  const download = useDownload(["csv"], (format) => actions.downloadSQL(query, { format }));
+  const download = (
+    <DownloadButtons formats={["csv"]} download={(format, signal) => actions.downloadSQL(query, { format }, signal)} />
+  );
 
   const mistakes = order ? undefined : answer.error?.positions;
   useEffect(() => onMistakes?.(mistakes), [onMistakes, mistakes]);
@@ -50,21 +52,18 @@ export function Result({ text, limit, refreshMs, onMistakes }: Props) {
   }
 
   return (
-    <>
-      {download.notice}
-      <Loaded from={order ? { ...answer, reload: () => setOrder(undefined) } : answer}>
-        {(result) => (
-          <>
-            <RowWarnings texts={result.warnings} />
-            <ResultTable result={result} sort={isSortable(text) ? sort : undefined} live={refreshMs !== undefined} />
-            <Pager actions={download.buttons}>
-              {result.more && "The first "}
-              {plural(result.rows.length, "row")}, as of txid <TxidLink txid={result.txid} />
-            </Pager>
-          </>
-        )}
-      </Loaded>
-    </>
+    <Loaded from={order ? { ...answer, reload: () => setOrder(undefined) } : answer}>
+      {(result) => (
+        <>
+          <RowWarnings texts={result.warnings} />
+          <ResultTable result={result} sort={isSortable(text) ? sort : undefined} live={refreshMs !== undefined} />
+          <Pager actions={download}>
+            {result.more && "The first "}
+            {plural(result.rows.length, "row")}, as of txid <TxidLink txid={result.txid} />
+          </Pager>
+        </>
+      )}
+    </Loaded>
   );
 }
 

@@ -3,8 +3,8 @@ import type { Relation, StateSchema } from "../api/schema";
 import { compact, epochSeconds, integer, plural, sum } from "../lib/format";
 import type { Params } from "../lib/query";
 import { navigate } from "../lib/route";
-import { selectionIn, sqlTypeOf } from "../lib/selection";
-import { isNumeric, valueNumber, valueText } from "../lib/value";
+import { selectionIn, sqlTypeOf, windowsNote, withWindows } from "../lib/selection";
+import { isNumeric, keyText, type Value, valueNumber } from "../lib/value";
 import { Chart } from "../ui/Chart";
 import { Pager, Select } from "../ui/controls";
 import { TxidLink } from "../ui/data";
@@ -34,10 +34,10 @@ export function StatePlot({ state, declared, params }: StateProps) {
   const column = columns.find((name) => name === params.get("column")) ?? columns[0] ?? "";
   const time = timeColumn(state, declared) ?? "";
   const asked = selectionIn(params);
-  const selection = { ...asked, windows: asked.windows ?? DEFAULT_WINDOWS };
+  const selection = withWindows(asked, DEFAULT_WINDOWS);
   const change = (to: Params) => navigate(["states", state.name, "plot"], { ...asked, column, ...to });
   // A page must be a range of keys, so the plot reads the rows unsorted.
-  const { rows, page, pager } = useSelectedRows(
+  const { rows, pager } = useSelectedRows(
     { state, declared, selection: { ...selection, by: undefined } },
     { limit: PAGE_SIZE, text: false, refreshMs: 3000 },
   );
@@ -53,7 +53,7 @@ export function StatePlot({ state, declared, params }: StateProps) {
   );
   return (
     <Card>
-      <SelectionForm {...{ state, declared, selection, change }} fields={choice} />
+      <SelectionForm {...{ state, declared, change }} selection={asked} fields={choice} />
       <Loaded from={rows}>
         {(data) => (
           <>
@@ -77,9 +77,10 @@ export function StatePlot({ state, declared, params }: StateProps) {
               <Empty icon="overview" title="There are no rows to plot" />
             )}
             <Pager {...pager(data.next)}>
-              Page {page}, {plural(data.rows.length, "row")}, as of txid <TxidLink txid={data.txid} />. Times are in
-              UTC.
+              Page {rows.page}, {plural(data.rows.length, "row")}, as of txid <TxidLink txid={data.txid} />. Times are
+              in UTC.
               {lines && lines.groups > MAX_SERIES && ` The ${MAX_SERIES} largest of ${integer(lines.groups)} groups.`}
+              {windowsNote(state, selection)}
               {state.window && " The last windows may still be open."}
             </Pager>
           </>
@@ -87,6 +88,12 @@ export function StatePlot({ state, declared, params }: StateProps) {
       </Loaded>
     </Card>
   );
+}
+
+/** Tells groups apart, also a null from the text "null", and a comma in a text from one between columns. */
+function groupName(key: Value[]): string {
+  const needsQuotes = (value: Value) => key.length > 1 && typeof value === "string" && value.includes(", ");
+  return key.map((value) => (needsQuotes(value) ? JSON.stringify(value) : keyText(value, "string"))).join(", ");
 }
 
 /** One line for each group, of the groups with the largest totals. */
@@ -101,7 +108,7 @@ function linesOf(page: Rows, state: StateSchema, time: string, column: string) {
     const at = epochSeconds(String(cells[timeIndex]));
     if (!Number.isFinite(at)) continue;
     const group = cells.filter((_, i) => isGroup[i]);
-    const name = group.length > 0 ? group.map(valueText).join(", ") : column;
+    const name = group.length > 0 ? groupName(group) : column;
     const points = groups.get(name) ?? new Map();
     groups.set(name, points.set(at, valueNumber(cells[valueIndex] ?? null)));
     allTimes.add(at);

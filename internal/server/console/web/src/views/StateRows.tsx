@@ -1,8 +1,8 @@
-import { useState } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 import { plural } from "../lib/format";
 import type { Params } from "../lib/query";
 import { href, navigate } from "../lib/route";
-import { searchesKeys, selectionIn } from "../lib/selection";
+import { searchesKeys, selectionIn, windowsNote, withWindows } from "../lib/selection";
 import { keyText } from "../lib/value";
 import { Button, Pager } from "../ui/controls";
 import { Cell, heading, KeyCell, TxidLink } from "../ui/data";
@@ -22,9 +22,11 @@ type Sort = Column<Row>["sort"];
 
 export function StateRows({ state, computed, declared, params }: StateProps) {
   const asked = selectionIn(params);
-  const selection = { ...asked, windows: asked.windows ?? DEFAULT_WINDOWS };
-  const [following, setFollowing] = useState(params.has("follow"));
-  const { rows, page, pager } = useSelectedRows(
+  const selection = withWindows(asked, DEFAULT_WINDOWS);
+  const asksToFollow = params.has("follow");
+  const [following, setFollowing] = useState(asksToFollow);
+  useEffect(() => setFollowing(asksToFollow), [asksToFollow]);
+  const { rows, pager } = useSelectedRows(
     { state, declared, selection },
     { limit: PAGE_SIZE, text: true, refreshMs: following ? 1000 : undefined },
   );
@@ -38,6 +40,7 @@ export function StateRows({ state, computed, declared, params }: StateProps) {
     return { order: "ascending", toggle: () => change({ desc: true }) };
   }
 
+  const note = windowsNote(state, selection);
   const follow = (
     <Button icon="overview" pressed={following} onClick={() => setFollowing(!following)}>
       Follow live
@@ -45,7 +48,7 @@ export function StateRows({ state, computed, declared, params }: StateProps) {
   );
   return (
     <Card>
-      <SelectionForm {...{ state, declared, selection, change }} buttons={follow} />
+      <SelectionForm {...{ state, declared, change }} selection={asked} buttons={follow} />
       <Loaded from={rows}>
         {(data) => (
           <>
@@ -56,7 +59,8 @@ export function StateRows({ state, computed, declared, params }: StateProps) {
               <NoRows more={data.next !== undefined} searching={searchesKeys(selection) || selection.where !== ""} />
             )}
             <Pager {...pager(data.next)}>
-              Page {page}, {plural(data.rows.length, "row")}, as of txid <TxidLink txid={data.txid} />
+              Page {rows.page}, {plural(data.rows.length, "row")}, as of txid <TxidLink txid={data.txid} />
+              {note && `.${note}`}
             </Pager>
           </>
         )}

@@ -1,6 +1,6 @@
 import type { ComponentChildren } from "preact";
-import { useMemo } from "preact/hooks";
-import type { Query } from "../api/client";
+import { useMemo, useState } from "preact/hooks";
+import { ApiError, asApiError, type Query } from "../api/client";
 import { useQuery } from "../api/hooks";
 import { actions, api } from "../api/routes";
 import type { Column, Page, Result } from "../api/schema";
@@ -11,12 +11,13 @@ import { identifier } from "../lib/tokens";
 import type { Value } from "../lib/value";
 import { Button, Field, Form, Select } from "../ui/controls";
 import { useCursor, useKept } from "../ui/paging";
-import { useDownload } from "./Download";
+import { DownloadButtons } from "./Download";
 import type { StateProps } from "./props";
 
 // This file has what the table and the plot of a state have in common: the form that selects rows, and their requests.
 
 const WINDOWS = [
+  ["", "Automatic"],
   ["2", "Last 2"],
   ["10", "Last 10"],
   ["100", "Last 100"],
@@ -51,7 +52,14 @@ export function useSelectedRows({ state, declared, selection }: Selected, { limi
     : api.rows(state.name, { ...params, cursor, limit, text });
   const answer = useQuery(query, refreshMs);
   const data = useMemo(() => answer.data && asRows(answer.data, offset), [answer.data, offset]);
-  return { rows: useKept({ ...answer, data }), page, pager };
+  const error = answer.error && withoutPositions(answer.error);
+  return { rows: useKept({ ...answer, data, error }, page, JSON.stringify(selection)), pager };
+}
+
+/** The positions of mistakes are in a query that the user does not see. */
+function withoutPositions(error: ApiError): ApiError {
+  if (!error.positions) return error;
+  return new ApiError(error.status, error.positions.map((p) => p.message).join("; "), error.remedy, error.positions);
 }
 
 function asRows(answer: Page | Result, offset: number): Rows {
@@ -75,73 +83,73 @@ interface FormProps extends Selected {
 
 const EVERYTHING = { key: [], contains: "", where: "", by: undefined, desc: false };
 
-/** The fields of a selection, and the buttons that download it. */
+/** The fields of a selection, and the buttons that download it. A download has all windows unless it names some. */
 export function SelectionForm({ state, declared, selection, change, fields, buttons }: FormProps) {
   const key = state.key ?? [];
   const hasSQL = state.kind !== "opaque";
   const query = queryOf(state, declared, selection);
-  const download = useDownload(["csv", "json"], (format) => {
+  const [clearings, setClearings] = useState(0);
+
+  function download(format: string, signal: AbortSignal) {
     const params = { ...paramsOf(state, selection), format };
-    if (needsSQL(selection)) return actions.downloadSQL(query, { ...params, state: state.name });
-    return actions.downloadState(state.name, params);
-  });
+    if (!needsSQL(selection)) return actions.downloadState(state.name, params, signal);
+    return actions.downloadSQL(query, { ...params, state: state.name }, signal).catch((cause) => {
+      throw withoutPositions(asApiError(cause));
+    });
+  }
 
   function submit(values: (name: string) => string[]) {
     const texts = values("key");
-    const leavesWindows = state.window && texts[0] && texts[0] !== selection.key[0];
-    change({
-      key: texts.some(Boolean) ? texts : [],
-      contains: values("part")[0],
-      where: values("where")[0],
-      ...(leavesWindows && { windows: "all" }),
-    });
+    change({ key: texts.some(Boolean) ? texts : [], contains: values("part")[0], where: values("where")[0] });
+  }
+
+  function clear() {
+    setClearings(clearings + 1); // a new form drops the text that has not been submitted
+    change(EVERYTHING);
   }
 
   const example = identifier((state.values ?? key)[0]?.name ?? "column");
   return (
-    <>
-      <Form onSubmit={submit}>
-        {fields}
-        {state.window && (
-          <Select
-            label="Windows"
-            value={selection.windows ?? "all"}
-            options={WINDOWS}
-            onChange={(windows) => change({ windows })}
-          />
+    <Form key={clearings} onSubmit={submit}>
+      {fields}
+      {state.window && (
+        <Select
+          label="Windows"
+          value={selection.windows ?? ""}
+          options={WINDOWS}
+          onChange={(windows) => change({ windows })}
+        />
+      )}
+      {key.map((column, i) => (
+        <Field
+          key={column.name}
+          name="key"
+          label={isLowerBound(column, i) ? `${column.name} from` : column.name}
+          placeholder={placeholder(column)}
+          initial={selection.key[i]}
+        />
+      ))}
+      {key.length > 0 && <Field name="part" label="Key contains" placeholder="text" initial={selection.contains} />}
+      {hasSQL && (
+        <Field
+          name="where"
+          label="Where"
+          placeholder={`SQL, such as ${example} IS NOT NULL`}
+          initial={selection.where}
+          wide
+        />
+      )}
+      {(key.length > 0 || hasSQL) && <Button icon="search">Search</Button>}
+      {(searchesKeys(selection) || needsSQL(selection)) && <Button onClick={clear}>Clear</Button>}
+      <div class="controls">
+        {buttons}
+        {hasSQL && isAllSQL(state, selection) && (
+          <a class="button" href={href(["sql"], { q: query })}>
+            Open in SQL
+          </a>
         )}
-        {key.map((column, i) => (
-          <Field
-            key={column.name}
-            name="key"
-            label={isLowerBound(column, i) ? `${column.name} from` : column.name}
-            placeholder={placeholder(column)}
-            initial={selection.key[i]}
-          />
-        ))}
-        {key.length > 0 && <Field name="part" label="Key contains" placeholder="text" initial={selection.contains} />}
-        {hasSQL && (
-          <Field
-            name="where"
-            label="Where"
-            placeholder={`SQL, such as ${example} IS NOT NULL`}
-            initial={selection.where}
-            wide
-          />
-        )}
-        {(key.length > 0 || hasSQL) && <Button icon="search">Search</Button>}
-        {(searchesKeys(selection) || needsSQL(selection)) && <Button onClick={() => change(EVERYTHING)}>Clear</Button>}
-        <div class="controls">
-          {buttons}
-          {hasSQL && isAllSQL(state, selection) && (
-            <a class="button" href={href(["sql"], { q: query })}>
-              Open in SQL
-            </a>
-          )}
-          {download.buttons}
-        </div>
-      </Form>
-      {download.notice}
-    </>
+        <DownloadButtons formats={["csv", "json"]} download={download} />
+      </div>
+    </Form>
   );
 }

@@ -209,7 +209,7 @@ function State({ name, tab, rows, declared, catalog }: PageProps) {
       note={declared ? KINDS[declared.kind] : rows && describe(rows)}
     >
       {links.length > 1 && <Tabs label="State" tabs={links} />}
-      {current && rows && <current.View key={rows.params.toString()} {...rows} />}
+      {current && rows && <current.View {...rows} />}
       {!current && declared && <RelationSummary relation={declared} catalog={catalog} />}
     </Page>
   );
