@@ -159,7 +159,8 @@ describe("changing a selection", () => {
     await click("button", "Clear");
     await visit("hourly/rows");
     await shows("Only the last 2 windows are shown");
-    url.searchParams.set("_timeout", "1ns");
+    url.searchParams.set("_at_least", "1000000"); // it never commits, so the daemon reports a timeout
+    url.searchParams.set("_timeout", "1ms");
     await request.continue({ url: url.href });
     await shows("Select fewer rows by the leading key columns, or try again");
     forgetRefusals();
