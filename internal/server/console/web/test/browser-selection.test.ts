@@ -162,6 +162,7 @@ describe("changing a selection", () => {
     url.searchParams.set("_at_least", "1000000"); // it never commits, so the daemon reports a timeout
     url.searchParams.set("_timeout", "1ms");
     await request.continue({ url: url.href });
+    await shows("The download has failed");
     await shows("Select fewer rows by the leading key columns, or try again");
     forgetRefusals();
   });

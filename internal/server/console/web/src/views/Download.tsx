@@ -1,9 +1,10 @@
 import { useEffect } from "preact/hooks";
 import { type ApiError, asApiError } from "../api/client";
+import { sentence } from "../lib/format";
 import { type Route, route } from "../lib/route";
 import { Store, useStore } from "../lib/store";
 import { Button } from "../ui/controls";
-import { Failure, Notice } from "../ui/feedback";
+import { Notice } from "../ui/feedback";
 
 type Format = "csv" | "json";
 type Download = (format: Format, signal: AbortSignal) => Promise<void>;
@@ -50,7 +51,13 @@ export function DownloadNotice() {
   if (running)
     return <Notice tone="info" title="Downloading the rows" action={<Button onClick={cancel}>Cancel</Button>} />;
   if (endedAt !== visit) return null;
-  if (saved !== "csv") return <Failure error={error} />;
+  if (error)
+    return (
+      <Notice tone="error" title="The download has failed" remedy={error.remedy}>
+        {sentence(error.message)}
+      </Notice>
+    );
+  if (saved !== "csv") return null;
   return (
     <Notice tone="info" title="The rows have been downloaded">
       {GUARD}
