@@ -286,19 +286,6 @@ func (db *DB) RemoveBases(below batch.Txid) error {
 	return db.removeBases(func(txid batch.Txid) bool { return txid < below })
 }
 
-// ThinBases removes all bases but the oldest and the two newest, because each keeps the SSTables that it links to on
-// disk. The oldest one lets the history of states reach across any number of changes of the pipeline.
-func ThinBases(db *DB) error {
-	const newest = 2
-	bases, err := db.Bases()
-	if err != nil || len(bases) <= newest+1 {
-		return err
-	}
-	oldest := bases[0].Txid
-	recent := bases[len(bases)-newest].Txid
-	return db.removeBases(func(txid batch.Txid) bool { return txid != oldest && txid < recent })
-}
-
 func (db *DB) removeBases(unwanted func(batch.Txid) bool) error {
 	db.basing.Lock()
 	defer db.basing.Unlock()

@@ -141,6 +141,12 @@ func (db *DB) Changes(ctx context.Context, txid batch.Txid) (sets []*state.Write
 	return d.sets, true, nil
 }
 
+// HasChanges reports whether DB.Changes has those of a txid, without reading them.
+func HasChanges(db *DB, txid batch.Txid) (bool, error) {
+	first, err := db.value(changesKey(txid, 0))
+	return first != nil, err
+}
+
 const remedyChanges = "the batch's results are stored separately: check them with `replay --verify`, and restore a savepoint if they are wrong"
 
 // changesReader decodes the chunks of one batch into its write sets.

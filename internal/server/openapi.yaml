@@ -1260,10 +1260,11 @@ components:
             paused: an operator has paused the pipeline. unreadable: the partition cannot be read. no_partition: the source
             has none. old_records: the partition is busy, but its records are late or far older than those of others.
             backlog: it has unprocessed records. open_transaction: one hides its next records. same_time: it is busy, but
-            its event times do not advance. quiet_partition: it is quiet, but not idle yet. silent_side: a join waits for
-            the source. future_rows: all that waits is ahead of the clock. quiet_source: all partitions are quiet.
-          enum: [paused, unreadable, no_partition, old_records, backlog, open_transaction, same_time, quiet_partition,
-                 silent_side, future_rows, quiet_source]
+            its event times do not advance. no_event_times: it delivers only future rows, bad records or tombstones.
+            quiet_partition: it is quiet, but not idle yet. silent_side: a join waits for the source.
+            future_rows: all that waits is ahead of the clock. quiet_source: all partitions are quiet.
+          enum: [paused, unreadable, no_partition, old_records, backlog, open_transaction, same_time, no_event_times,
+                 quiet_partition, silent_side, future_rows, quiet_source]
         partition: {$ref: "#/components/schemas/Partition"}
         needs_attention: {type: boolean, description: "False for what a healthy pipeline also has, such as a quiet source"}
         message: {type: string}

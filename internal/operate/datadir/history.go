@@ -80,7 +80,12 @@ func (h *history) at(ctx context.Context, txid batch.Txid, state string, f func(
 	}
 	defer db.Close() //nolint:errcheck // it is thrown away
 	defer func() { h.kept = nil }()
-	return withSnapshot(db, f)
+	return withSnapshot(db, func(snap *pebblestate.Snapshot) error {
+		if err := h.checkExisted(ctx, snap, state); err != nil {
+			return err
+		}
+		return f(snap)
+	})
 }
 
 // continueKept brings h.kept up to a later txid, which is quicker than to begin at a copy again.

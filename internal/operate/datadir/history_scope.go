@@ -21,8 +21,8 @@ type scope struct {
 	// all says that the scope has every state. Otherwise it has those in states, with their companions.
 	all    bool
 	states []string
-	// isAffected says that the edits have not left the one state alone that the reader has named.
-	isAffected bool
+	// isNamed says that the reader reads only one state, and isAffected that the edits have not left it alone.
+	isNamed, isAffected bool
 }
 
 // scopeOf returns the scope for the reader of a state, which may be anyState, from one txid to another.
@@ -35,6 +35,7 @@ func (h *history) scopeOf(ctx context.Context, state string, base, txid batch.Tx
 	switch {
 	case state != anyState:
 		s.states = []string{s.roles.Owner(state)}
+		s.isNamed = true
 		s.isAffected = edits.Last(state) != nil
 	case edits.Any():
 		s.states = edits.LeftAlone()
@@ -59,6 +60,18 @@ func (h *history) checkRebuilt(ctx context.Context, snap *pebblestate.Snapshot, 
 	return nil
 }
 
+// checkExisted refuses a copy of the store from before a table or a view was added. In SQL these stand for all input, so
+// they have not been empty then.
+func (h *history) checkExisted(ctx context.Context, snap *pebblestate.Snapshot, state string) error {
+	if _, exists := snap.Schema(state); exists || state == anyState || !h.Plan.InSQL || snap.Txid() == 0 {
+		return nil
+	}
+	if b, err := h.beginning(ctx, state); err != nil || b.txid <= snap.Txid() {
+		return err
+	}
+	return h.tooEarly(ctx, state, snap.Txid())
+}
+
 // tooEarly returns the error for a txid at which a state cannot be rebuilt, because the pipeline has changed.
 func (h *history) tooEarly(ctx context.Context, state string, txid batch.Txid) error {
 	b, err := h.beginning(ctx, state)
@@ -78,8 +91,8 @@ func (h *history) tooEarly(ctx context.Context, state string, txid batch.Txid) e
 // beginning is the first txid at which a state can be rebuilt.
 type beginning struct {
 	txid batch.Txid
-	// cause follows the txid in a sentence. It is nil if the history is complete, or if the reader's pipeline is not the
-	// store's.
+	// cause follows the txid in a sentence. It is nil if the history is complete, if the state has been removed, or if the
+	// reader's pipeline is not the store's.
 	cause phrase.Phrase
 }
 
@@ -90,7 +103,7 @@ func (b beginning) describe(state string) phrase.Phrase {
 // beginning finds where the history of a state begins, provided that the sources still have their input.
 func (h *history) beginning(ctx context.Context, state string) (beginning, error) {
 	edits, err := replay.ReadEdits(ctx, h.Plan, h.db, 0, h.last)
-	if err != nil || !edits.IsCurrent {
+	if err != nil || !edits.IsCurrent || !edits.Has(state) {
 		return beginning{}, err
 	}
 	edit := edits.Last(state)
@@ -105,7 +118,8 @@ func (h *history) beginning(ctx context.Context, state string) (beginning, error
 	if txid == edit.Txid {
 		return beginning{txid, phrase.Of("where %s", edit.Cause)}, err
 	}
-	return beginning{txid, phrase.Of("the oldest copy of the store since txid %d, where %s", edit.Txid, edit.Cause)}, err
+	cause := phrase.Of("because %s at txid %d, and the store has no snapshot from then", edit.Cause, edit.Txid)
+	return beginning{txid, cause}, err
 }
 
 // copyFrom returns the txid of the oldest copy of the store from a txid on. The store itself counts as one.

@@ -21,11 +21,12 @@ const keptWrites = 100_000
 
 // keptStore rebuilds states from the ledger's kept changes, which needs neither the input nor the pipeline's code.
 type keptStore struct {
-	from    *pebblestate.DB
-	plan    uint64                  // the hash of from's current plan
-	schemas map[string]state.Schema // of the states that it rebuilds
-	db      *pebblestate.DB
-	at      batch.Txid // of db
+	from       *pebblestate.DB
+	plan       uint64                  // the hash of from's current plan
+	schemas    map[string]state.Schema // of the states that it rebuilds
+	db         *pebblestate.DB
+	withTables bool       // the reader may need static tables
+	at         batch.Txid // of db
 }
 
 // fromKept opens the copy in dir, which is as of the txid base, and brings the states in a scope up to a later txid. After
@@ -35,7 +36,7 @@ func (h *history) fromKept(ctx context.Context, dir string, base, txid batch.Txi
 	if err != nil || !ok {
 		return nil, errors.Join(err, errNotKept)
 	}
-	k := &keptStore{from: h.db, plan: current.Sum, at: base}
+	k := &keptStore{from: h.db, plan: current.Sum, at: base, withTables: !s.isNamed}
 	err = withSnapshot(h.db, func(snap *pebblestate.Snapshot) (err error) {
 		k.schemas, err = h.withEvidence(snap, s)
 		return err
@@ -152,7 +153,7 @@ func (k *keptStore) commitOf(ctx context.Context, e *txstate.Entry) (pebblestate
 		return c, errNotKept
 	}
 	c.Sets = slices.DeleteFunc(sets, func(s *state.WriteSet) bool { return !k.rebuilds(s.State) })
-	if e.Imported != "" { // its static tables only hold the imported rows
+	if !k.withTables || e.Imported != "" { // the static tables of an import only hold the imported rows
 		return c, nil
 	}
 	for _, v := range e.Statics {

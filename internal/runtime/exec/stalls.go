@@ -74,6 +74,7 @@ func (p *planner) readings(all []emitter.Status, now time.Time) []watermark.Read
 			r.HasBacklog = c.backlog.observe(committed.Next, st.End, isProcessed, now)
 			r.InTransaction = isProcessed && st.LogEnd > st.End
 			r.ArrivedAt = c.arrivedAt
+			r.TimelessAt = c.timelessAt
 			r.IsLate = c.isLate
 			r.IsLive = !c.backlog.caughtUp.IsZero() && c.arrivedAt.After(c.backlog.caughtUp)
 		}

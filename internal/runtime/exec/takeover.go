@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/change/definition"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/upgrade"
+	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -52,6 +53,9 @@ func (x *Executor) takeOver(ctx context.Context) (txstate.Snapshot, error) {
 	if err != nil {
 		return snap, err
 	}
+	if err := x.beginKeeping(ctx, snap.Txid); err != nil {
+		x.log.Warn("cannot create a base snapshot, so the history of the next batches needs the input of earlier ones", "error", err)
+	}
 	head, _ := x.line.state()
 	err = c.targets.Claim(ctx, head, &snap, func(txid batch.Txid) bool {
 		r := x.line.record(txid)
@@ -66,6 +70,23 @@ func (x *Executor) takeOver(ctx context.Context) (txstate.Snapshot, error) {
 		leaveRoutedKeysToMaster(x)
 	}
 	return snap, err
+}
+
+// beginKeeping makes a base snapshot if the batches after a txid are the first to keep their changes. Those give a
+// state's rows only together with a copy to begin at.
+func (x *Executor) beginKeeping(ctx context.Context, last batch.Txid) error {
+	db := x.db()
+	if !x.plan.Ledger.Changes || x.cfg.replaying() || last == 0 || db.Placement().Seeded {
+		return nil
+	}
+	if kept, err := pebblestate.HasChanges(db, last); kept || err != nil {
+		return err
+	}
+	if bases, err := db.Bases(); err != nil || len(bases) > 0 && bases[len(bases)-1].Txid == last { // as after a migration
+		return err
+	}
+	_, err := db.MakeBase(ctx, x.cfg.Now())
+	return err
 }
 
 // restore continues from what the store holds. If it fails, nothing has changed.

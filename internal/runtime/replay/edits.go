@@ -30,6 +30,7 @@ type Edits struct {
 // edit is a migration, the batches of another version of the pipeline, or both in that order.
 type edit struct {
 	last batch.Txid
+	plan uint64 // the hash of the other version
 	// causes says what has happened to each affected state, by the name of its owner.
 	causes map[string]cause
 	// ofAll is set if every state counts as affected.
@@ -40,14 +41,16 @@ type edit struct {
 type cause string
 
 const (
-	wasAdded     cause = "it was added"
-	wasRemoved   cause = "it was removed"
-	wasRenamed   cause = "it was renamed"
-	wasEdited    cause = "it was edited"
-	wasRefilled  cause = "it was computed again"
-	inputEdited  cause = "its input was edited"
-	wasUpgraded  cause = "the store was upgraded"
-	otherVersion cause = "the pipeline changed"
+	wasAdded        cause = "it was added"
+	wasRemoved      cause = "it was removed"
+	wasRenamed      cause = "it was renamed"
+	wasEdited       cause = "it was edited"
+	wasRefilled     cause = "it was computed again"
+	inputEdited     cause = "its input was edited"
+	inputRenamed    cause = "its source was renamed"
+	failuresDropped cause = "fail_view ceased to apply to it"
+	wasUpgraded     cause = "the store was upgraded"
+	otherVersion    cause = "the pipeline changed"
 )
 
 // Edit is a change that has affected a state.
@@ -82,8 +85,7 @@ func (r *run) readEdits(ctx context.Context, after, to batch.Txid) (*Edits, erro
 		return x, nil
 	}
 	latest, _ := r.definition(ctx, stored.Sum)
-	var open *edit // the batches of another version that precede e
-	var openPlan uint64
+	var open *edit // the entries of another version that precede e
 	for e, err := range r.o.Store.Store().Entries(ctx, after+1, to) {
 		if err != nil {
 			return nil, err
@@ -91,25 +93,20 @@ func (r *run) readEdits(ctx context.Context, after, to batch.Txid) (*Edits, erro
 		switch {
 		case e.Txid <= latest.UpgradedAt:
 			x.list = []edit{{last: e.Txid, ofAll: wasUpgraded}}
+			continue
 		case len(e.Migrated) > 0:
-			if open == nil {
-				open = x.add()
-			}
-			open.last = e.Txid
-			x.noteSteps(open, e.Migrated)
+			x.addMigration(open, &e)
 			open = nil
-			if !r.reproduces(ctx, e.Plan) {
-				open = r.addVersion(ctx, x, &e)
-				openPlan = e.Plan
-			}
 		case e.Reset: // a reset belongs to no plan
+			continue
+		}
+		switch {
 		case r.reproduces(ctx, e.Plan):
 			open = nil
-		case open != nil && e.Plan == openPlan:
+		case open != nil && open.plan == e.Plan:
 			open.last = e.Txid
 		default:
 			open = r.addVersion(ctx, x, &e)
-			openPlan = e.Plan
 		}
 	}
 	return x, nil
@@ -125,6 +122,7 @@ func (x *Edits) add() *edit {
 func (r *run) addVersion(ctx context.Context, x *Edits, e *txstate.Entry) *edit {
 	added := x.add()
 	added.last = e.Txid
+	added.plan = e.Plan
 	if !upgrade.HasComparableDigests(e.Semantics) { // nothing would show a wrong result
 		added.ofAll = otherVersion
 	}
@@ -146,22 +144,26 @@ func (r *run) addVersion(ctx context.Context, x *Edits, e *txstate.Entry) *edit 
 			}
 		}
 	}
-	for i := range was.States { // without its failing rows, a view would seem to have been readable
+	for i := range was.States { // the ledger does not show whether rows have failed, which has made the view unreadable
 		if name := was.States[i].Schema.Name; was.Roles.Is(name, plan.RoleFailures) && x.is.State(name) == nil {
-			added.note(roles.Owner(name), wasEdited)
+			added.note(roles.Owner(name), failuresDropped)
 		}
 	}
 	return added
 }
 
-// noteSteps adds the states whose rows a migration has changed.
-func (x *Edits) noteSteps(e *edit, migrated []string) {
-	for _, s := range plandiff.DecodeSteps(migrated) {
+// addMigration notes the states whose rows a migration has changed. e is the edit of the entries before it, or nil.
+func (x *Edits) addMigration(e *edit, migration *txstate.Entry) {
+	if e == nil {
+		e = x.add()
+	}
+	e.last = migration.Txid
+	for _, s := range plandiff.DecodeSteps(migration.Migrated) {
 		owner := x.is.Roles.Owner(s.Name)
 		switch s.Action {
 		case plandiff.ActionInPlace, plandiff.ActionDeclared, plandiff.ActionAcceptLoss, plandiff.ActionCheck, plandiff.ActionCopy:
 			// No result depends on these.
-		case plandiff.ActionBegin, plandiff.ActionKeep, plandiff.ActionApply, plandiff.ActionRenameSource,
+		case plandiff.ActionBegin, plandiff.ActionKeep, plandiff.ActionApply,
 			plandiff.ActionDropField, plandiff.ActionDropMap, plandiff.ActionRenameMap:
 			// The definitions show whom these concern.
 		case plandiff.ActionAccept:
@@ -175,6 +177,12 @@ func (x *Edits) noteSteps(e *edit, migrated []string) {
 		case plandiff.ActionRename:
 			e.causes[owner] = wasRenamed
 			e.note(s.Old, wasRenamed)
+		case plandiff.ActionRenameSource:
+			for _, state := range x.is.States {
+				if slices.Contains(plan.SourcesOf(state.Paths), s.Name) {
+					e.causes[x.is.Roles.Owner(state.Schema.Name)] = inputRenamed
+				}
+			}
 		case plandiff.ActionDrop:
 			e.note(s.Name, wasRemoved)
 		case plandiff.ActionCorrect:
@@ -242,6 +250,9 @@ func (x *Edits) LeftAlone() (states []string) {
 	}
 	return states
 }
+
+// Has reports whether the reader's pipeline has a state.
+func (x *Edits) Has(state string) bool { return x.is.State(state) != nil || plan.IsEngineState(state) }
 
 // Roles returns the identities of the pipeline's states.
 func (x *Edits) Roles() plan.Roles { return x.is.Roles }

@@ -137,7 +137,7 @@ func (t *tracer) replay(ctx context.Context, db *pebblestate.DB) error {
 
 // reachBack lets the trace begin before a stretch of the run's plan, if the changes before that have left the state alone.
 func (t *tracer) reachBack(ctx context.Context, s *stretch) error {
-	if s.since == nil {
+	if s.first <= s.held {
 		return nil
 	}
 	edits, err := t.readEdits(ctx, 0, s.last)
@@ -159,15 +159,21 @@ func (t *tracer) reachBack(ctx context.Context, s *stretch) error {
 // beginNear restores the last base snapshot or savepoint before Options.From. If the replay can start neither there nor
 // at the first batch, it restores a later one.
 func (t *tracer) beginNear(ctx context.Context) error {
-	s, err := t.stretch(ctx, t.o.To, true)
-	if err != nil {
-		return err
+	s, unknown := t.stretch(ctx, t.o.To, true)
+	if batch.CodeOf(unknown) == batch.CodePlanChanged { // the pipeline has an edit that has not run yet
+		s.first = t.o.To + 1
+		s.last = t.o.To
+	} else if unknown != nil {
+		return unknown
 	}
 	t.o.To = s.last
 	t.since = s.since
 	t.first = max(s.first, s.held)
 	if err := t.reachBack(ctx, &s); err != nil {
 		return err
+	}
+	if unknown != nil && t.focus == nil {
+		return unknown
 	}
 	t.o.From = max(min(t.o.From, t.o.To), t.first)
 	bases, err := t.bases(t.o.To)

@@ -35,6 +35,7 @@ const (
 	Backlog         Cause = "backlog"
 	OpenTransaction Cause = "open_transaction"
 	SameTime        Cause = "same_time"
+	NoEventTimes    Cause = "no_event_times"
 	QuietPartition  Cause = "quiet_partition"
 	SilentSide      Cause = "silent_side"
 	FutureRows      Cause = "future_rows"
@@ -68,7 +69,9 @@ type Reading struct {
 	InTransaction bool
 	// ArrivedAt is the timestamp of the run's last batch that has found an event time in it, or zero.
 	ArrivedAt time.Time
-	// IsLate says that this batch has rejected some of its records as late.
+	// TimelessAt is the timestamp of a later batch that has read only records whose event times do not count, or zero.
+	TimelessAt time.Time
+	// IsLate says that the batch of ArrivedAt has rejected some of its records as late.
 	IsLate bool
 	// IsLive says that this batch came after the run had caught up with the partition.
 	IsLive bool
@@ -333,7 +336,17 @@ func (p *Progress) silence(s *suspect) *finding {
 	return &finding{cause: QuietSource, reason: need, remedy: p.howToAdvance(s.index)}
 }
 
+// quietPartition explains a partition that holds the watermark until it becomes idle.
 func (p *Progress) quietPartition(s *suspect) *finding {
+	holder := p.readingOf(s, func(r Reading) bool { return r.Partition == s.HeldBy })
+	if p.Now.Sub(holder.TimelessAt) < busyFor {
+		return &finding{
+			cause: NoEventTimes, partition: s.HeldBy, isFault: s.isSkewed(),
+			reason: phrase.Of("%s delivers only future rows, bad records or tombstones, whose times do not count",
+				p.Plan.NamePartition(s.HeldBy)),
+			remedy: phrase.Plain("check the records of its producer, and that producer's clock and time zone"),
+		}
+	}
 	return &finding{
 		cause: QuietPartition, partition: s.HeldBy, isFault: s.isSkewed(),
 		reason: phrase.Of("%s delivers no event times, but becomes idle only after %s", p.Plan.NamePartition(s.HeldBy),

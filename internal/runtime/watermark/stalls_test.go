@@ -80,6 +80,10 @@ func TestEachStallHasOneCause(t *testing.T) {
 		{name: "one event time", holder: busy, due: time.Hour, cause: SameTime, remedy: "correct"},
 		{name: "a transaction", holder: Reading{InTransaction: true}, ahead: time.Minute, due: time.Second, cause: OpenTransaction, remedy: "commit"},
 		{name: "quiet, and a result is due", other: busy, ahead: time.Minute, due: time.Second, cause: QuietPartition, remedy: "shorten"},
+		{
+			name: "busy with future rows", holder: Reading{TimelessAt: now}, other: busy, ahead: time.Minute, due: time.Second,
+			cause: NoEventTimes, remedy: "clock",
+		},
 		{name: "quiet, and far behind", ahead: 3 * time.Hour, due: time.Hour, cause: QuietPartition, needsAttention: true, remedy: "shorten"},
 		{name: "quiet, and nothing is due", other: busy, ahead: time.Second, due: time.Hour},
 		{name: "all are quiet", due: time.Hour, cause: QuietSource, remedy: "on_idle"},

@@ -54,13 +54,19 @@ func TestAnEditedViewSaysWhereItsHistoryBegins(t *testing.T) {
 	j.Tells(j.Succeeds("explain", "revenue", "a"), "begins at txid 8, where it was computed again")
 	j.Tells(j.Succeeds("query", "revenue", "--at-txid", "2", "--format", "csv"), "a,3\n")
 
+	j.Replace("CREATE TABLE orders", "CREATE TABLE sold")
+	j.Replace("FROM orders GROUP", "FROM sold GROUP")
+	j.Replace("FROM orders WHERE", "FROM sold WHERE")
+	j.Succeeds("migrate", "--rename", "source:orders=sold")
+	j.Tells(j.Succeeds("explain", "revenue", "a"), "begins at txid 9, where its source was renamed")
+
 	daemon := j.Spawn("run", "--listen", "127.0.0.1:0")
 	daemon.Becomes("ready", func(st *server.Status) bool { return st.Ready })
 	status, body := daemon.Get("/api/v1/states/small/diff?from=1")
 	if status != http.StatusGone {
 		t.Errorf("a comparison from before the view was added has the status %d: %s", status, body)
 	}
-	j.Tells(body, "the history of view small begins at txid 7")
+	j.Tells(body, "the history of view small begins at txid 9")
 }
 
 func TestManyEditsDoNotShortenTheHistoryOfATrimmedLedger(t *testing.T) {
@@ -78,6 +84,45 @@ func TestManyEditsDoNotShortenTheHistoryOfATrimmedLedger(t *testing.T) {
 	if after := explanationOf(j, "revenue", "a"); after.Begins != before.Begins || after.Total != before.Total || after.Total == 0 {
 		t.Errorf("before the edits: %+v\nafter them: %+v", before, after)
 	}
+}
+
+func TestAnAddedViewKeepsItsHistoryThroughLaterEdits(t *testing.T) {
+	j := sales(t, "")
+	j.Does("savepoint create")
+	for n := range 5 {
+		j.Add(fmt.Sprintf("CREATE MATERIALIZED VIEW above%d AS SELECT sum(total) AS n FROM revenue WHERE total > %[1]d;", n))
+		j.Tells(j.Succeeds("explain", "revenue", "a"), "in txids 1 to ") // the edit has not been applied yet
+		sell(j, 10+n)
+	}
+	j.Tells(j.Succeeds("explain", "above1"), "begins at txid 6, where it was added", "4 changes")
+	j.Tells(j.ExitsWith(1, "diff", "above1", "3"), "txid 3 is too early")
+	j.Tells(j.ExitsWith(1, "query", "above1", "--at-txid", "3"), "txid 3 is too early")
+}
+
+func TestChangesThatAreKeptFromNowOnNeedNoEarlierInput(t *testing.T) {
+	j := sales(t, "")
+	j.Add("SET ledger.changes = 'keep';")
+	sell(j, 4)
+	sell(j, 5)
+	j.Removes(filepath.Join(j.Dir, "orders1.jsonl"))
+	j.Tells(j.Succeeds("diff", "revenue", "4", "5", "--format", "csv"), "changed,a,10,15")
+	j.Tells(j.Succeeds("explain", "revenue", "a", "--from", "4"), "2 changes in txids 4 to 5 (kept changes)")
+}
+
+func TestAViewThatHasFailedDoesNotBecomeReadableInThePast(t *testing.T) {
+	t.Parallel()
+	j := e2e.SQLJob(t, `SET migration.auto = true; SET ledger.changes = 'keep';
+CREATE TABLE orders (id int PRIMARY KEY, shop text, amount int)
+  WITH (connector = 'file', paths = 'orders*.jsonl', format = 'json', on_bad_record = 'fail_view');
+CREATE MATERIALIZED VIEW shares AS SELECT id, 10 / amount AS share FROM orders;`)
+	for i, amount := range []int{1, 0, 2} {
+		j.Put(fmt.Sprintf("orders%d.jsonl", i), fmt.Sprintf(`{"id":1,"shop":"a","amount":%d}`+"\n", amount))
+		j.Command(j.RunArgs("--until", "caught-up")...) // the exit code says whether a view fails
+	}
+	j.Tells(j.ExitsWith(1, "query", "shares", "--at-txid", "2"), "division by zero")
+	j.Replace("fail_view", "stop")
+	j.Run(0)
+	j.Tells(j.ExitsWith(1, "query", "shares", "--at-txid", "2"), "where fail_view ceased to apply to it")
 }
 
 func TestHistoryBeginsAfterInputThatIsGone(t *testing.T) {

@@ -131,7 +131,7 @@ func (c *chronicle) edit() {
 	}
 	c.T.Log(flags, c.views)
 	c.write(c)
-	if c.startMigrates && isEdited && flags[0] != "--drop" { // which also removes old base snapshots
+	if c.startMigrates && isEdited && flags[0] != "--drop" {
 		c.Run(0)
 	} else {
 		c.Succeeds(append([]string{"migrate"}, flags...)...)
@@ -144,7 +144,7 @@ func (c *chronicle) checkQueries(view string) {
 	for _, txid := range c.txids {
 		code, out, errs := c.Command("query", view, "--format", "csv", "--at-txid", fmt.Sprint(txid))
 		want, existed := c.seen[view][txid]
-		mayLack := txid < c.edited[view] || c.startMigrates && c.edited[view] > 0
+		mayLack := txid < c.edited[view]
 		switch got := strings.Fields(out); {
 		case code != 0 && mayLack:
 			if existed && !strings.Contains(errs, "code=file_missing") {

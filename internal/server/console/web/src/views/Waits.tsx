@@ -60,6 +60,7 @@ function itemsOf({ item, count, partial, waits_for }: Wait): string {
 const obstacles: Partial<Record<Stall["cause"], string>> = {
   unreadable: "it cannot be read",
   old_records: "it delivers old records",
+  no_event_times: "its event times do not count",
   backlog: "it has unprocessed records",
   open_transaction: "it has an open transaction",
 };

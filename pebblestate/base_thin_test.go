@@ -1,0 +1,32 @@
+package pebblestate
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/tridentd/tridentd/batch"
+)
+
+func TestMiddleBasesAreLimitedInNumberAndSize(t *testing.T) {
+	const last = maxMiddleBases + 5
+	o := testOptions(vfs.NewMem())
+	db := mustOpen(t, o)
+	for txid := batch.Txid(1); txid <= last; txid++ {
+		mustCommit(t, db, commitOf(txid, setOf("s", o.Shards, add("total", 1))))
+		if _, err := db.MakeBase(t.Context(), baseTime); err != nil {
+			t.Fatal(err)
+		}
+	}
+	err := ThinBases(db)
+	small := basesOf(t, db)
+	if err != nil || len(small) != maxMiddleBases+3 || small[0] != 1 || small[1] != 4 {
+		t.Errorf("of small bases, %v remain: %v", small, err)
+	}
+	err = db.thinBases(0)
+	large := basesOf(t, db)
+	if err != nil || len(large) >= len(small) || large[0] != 1 || !slices.Equal(large[1:], small[len(small)-len(large)+1:]) {
+		t.Errorf("within the size of one base, %v remain: %v", large, err)
+	}
+}
