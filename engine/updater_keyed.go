@@ -134,8 +134,8 @@ func (k *keyedCall) emitResult() {
 // without a value. One that is already due fires in this batch, after the key's records. With
 // [UpdateInTimeOrder], one before [Keyed.Time] fires next.
 //
-// The timer is in event time, unless the updater's only handler is [OnTimerByBatch]. If a migration accepts an edit of
-// the handlers, the timers that this method has set are on the clock that it uses afterwards.
+// The timer is in event time, unless the updater's only handler is [OnTimerByBatch]. An edit of the handlers that would
+// move pending timers to the other clock is refused, unless [Migration] has AcceptLoss or Rebuild for the updater.
 //
 // On its own clock, a timer can set only later timers; any other makes its call fail. In one batch, a key fires at most
 // 100,000 timers more than it had after its records. The rest fire when the clock advances or the key gets a record.

@@ -29,7 +29,7 @@ func (a *assessor) assessGaps() {
 func (a *assessor) loseToGap(name, gap string) {
 	covering := []LossKind{Missed, History}
 	harm := a.Facts.HarmOfGap(name)
-	if harm != plan.UndeclaredHarm || slices.ContainsFunc(a.Is.Holders, func(h plan.Holder) bool { return h.State == name }) {
+	if harm != plan.UndeclaredHarm || firstHolder(a.Is, name) != nil {
 		covering = covering[:1] // besides the past, results that are still to come are affected
 	}
 	for _, recipient := range a.recipientsOf(name) {

@@ -38,6 +38,9 @@ func (a *assessor) assessWaiting() {
 		if a.Was.State(old) == nil { // nothing has fed it since it was removed
 			continue
 		}
+		if a.Is.Companion(name, plan.RoleTimers) != nil {
+			a.assessClock(name)
+		}
 		fed := func(h plan.Holder) bool { return slices.Contains(h.States, old) }
 		feeds := func(h plan.Holder) bool { return slices.Contains(h.States, name) }
 		a.compareHolders(a.subjectOf(name), fed, feeds)
@@ -58,7 +61,7 @@ func (a *assessor) compareHolders(recipient Subject, fed, feeds func(plan.Holder
 	var others []plan.Holder
 	for _, h := range a.Is.Holders {
 		isItself := func(old plan.Holder) bool { return r.Keeps(h.State) && r.OldName(h.State) == old.State }
-		if feeds(h) && !take(isItself) {
+		if feeds(h) && !take(isItself) && !a.isNewHandler(h) {
 			others = append(others, h)
 		}
 	}
@@ -69,6 +72,47 @@ func (a *assessor) compareHolders(recipient Subject, fed, feeds func(plan.Holder
 	}
 	for _, old := range before {
 		a.loseMissed(recipient, old)
+	}
+}
+
+// isAlarm reports whether a holder stands for the timers in batch time of an updater that also follows the watermark.
+func isAlarm(d *plan.Definition, h plan.Holder) bool {
+	return len(h.Clocks) == 0 && d.Companion(h.State, plan.RoleAlarm) != nil
+}
+
+// firstHolder returns the holder of a state, or nil. For an updater with both clocks it is that of event time.
+func firstHolder(d *plan.Definition, state string) *plan.Holder {
+	if at := slices.IndexFunc(d.Holders, func(h plan.Holder) bool { return h.State == state }); at >= 0 {
+		return &d.Holders[at]
+	}
+	return nil
+}
+
+// isNewHandler reports whether a holder adds no timers to those that a kept updater has had.
+func (a *assessor) isNewHandler(h plan.Holder) bool {
+	isKeptUpdater := a.Resolution.Keeps(h.State) && a.Is.Companion(h.State, plan.RoleTimers) != nil
+	return isKeptUpdater && (isAlarm(a.Is, h) || firstHolder(a.Was, a.Resolution.OldName(h.State)) == nil)
+}
+
+// assessClock finds the pending timers that a kept updater would fire on another clock, because they do not record theirs.
+func (a *assessor) assessClock(name string) {
+	was, is := firstHolder(a.Was, a.Resolution.OldName(name)), firstHolder(a.Is, name)
+	if was == nil || is == nil || was.Timing == is.Timing {
+		return
+	}
+	if _, waits := a.Facts.Waiting(*was); !waits {
+		return
+	}
+	effect := "in batch time would follow event time"
+	if len(is.Clocks) == 0 {
+		effect = "in event time would follow batch time"
+	}
+	if a.Was.Companion(was.State, plan.RoleAlarm) != nil {
+		effect += ", and those in batch time would be cancelled"
+	}
+	text := fmt.Sprintf("may get wrong results, because the timers that %s has set %s", a.describe(a.Is, name), effect)
+	for _, recipient := range a.recipientsOf(name) {
+		a.loseResults(Loss{Subject: recipient, What: Missed, Text: text}, name)
 	}
 }
 
@@ -126,12 +170,18 @@ func (a *assessor) loseRepeated(recipient Subject, h plan.Holder) {
 
 // loseMissed adds the loss for a stored operator whose results no longer reach a recipient.
 func (a *assessor) loseMissed(recipient Subject, old plan.Holder) {
-	count, waits := a.Facts.Waiting(old)
+	asked := old
+	if isAlarm(a.Was, old) {
+		asked.State = plan.RoleAlarm.Of(old.State)
+	}
+	count, waits := a.Facts.Waiting(asked)
 	if !waits {
 		return
 	}
 	items := "any " + old.Item + "s"
-	if count > 0 {
+	if isAlarm(a.Was, old) {
+		items += " of batch time"
+	} else if count > 0 {
 		items = phrase.Count(count, old.Item, old.Item+"s")
 	}
 	text := fmt.Sprintf("may miss the results of %s in %s", items, a.describe(a.Was, old.State))

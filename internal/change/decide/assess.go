@@ -154,7 +154,7 @@ func (a *answers) Waiting(h plan.Holder) (count int64, waits bool) {
 	}
 	c := a.d.Change
 	for _, s := range c.Stored {
-		if c.Was.Roles.Owner(s.Name) != h.State || c.Was.Roles.Is(s.Name, plan.RoleTTL) {
+		if s.Name != h.State && c.Was.Roles.Owner(s.Name) != h.State || c.Was.Roles.Is(s.Name, plan.RoleTTL) {
 			continue
 		}
 		n, has, err := a.f.waitingIn(s, h)

@@ -309,8 +309,11 @@ func TestAddingOrRemovingTheSecondClockKeepsTheFirst(t *testing.T) {
 			out := new(sinktest.Memory)
 			run(t, deadlines("x", delays[0], out), dir, false)
 			expectError(t, startError(t, deadlines("x", delays[1], out), dir), "timers in batch time")
-			expectError(t, startError(t, deadlines("x", delays[1], out, accepting("edit")), dir), "sink out may")
-			edit := engine.WithMigration(engine.Migration{Name: "edit", Accept: true, AcceptLoss: []string{"out"}})
+			edit := accepting("edit")
+			if name == "remove" {
+				expectError(t, startError(t, deadlines("x", delays[1], out, edit), dir), "sink out may")
+				edit = engine.WithMigration(engine.Migration{Name: "edit", Accept: true, AcceptLoss: []string{"out"}})
+			}
 			p := deadlines("x", delays[1], out, edit)
 			expect(t, "open", run(t, p, dir, true), nil)
 			expect(t, "results", linesIn(t, out), []string{`"event"`, `"event"`})
