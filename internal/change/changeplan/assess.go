@@ -50,6 +50,8 @@ type Facts interface {
 	// KeepsWindows reports whether a state that is filled from partial input keeps its stored rows of the incomplete
 	// windows.
 	KeepsWindows(state string) bool
+	// HasSessions reports whether a state of the new pipeline has session windows.
+	HasSessions(state string) bool
 	// MayLackWindows reports whether a state with tumbling or sliding windows may have dropped some.
 	MayLackWindows(state string) bool
 	// Followers names the states of the new pipeline that are computed from the current rows of one.
@@ -79,6 +81,7 @@ func Assess(c Change) *Plan {
 		a.assessNewColumns()
 		a.assessRetention()
 		a.assessReopening()
+		a.assessCutSessions()
 	}
 	return a.plan
 }
@@ -102,15 +105,21 @@ func (a *assessor) hasLoss(s Subject, kinds ...LossKind) bool {
 	return slices.ContainsFunc(a.plan.Losses, func(l Loss) bool { return l.Subject == s && (kinds == nil || slices.Contains(kinds, l.What)) })
 }
 
-// sinksAfter returns the sinks that depend on a state of the new pipeline, and that the previous one has had too.
-func (a *assessor) sinksAfter(state string) (all []Subject) {
-	_, sinks := a.Downstream(state)
+// readersOf returns the named states and the sinks that depend on a state of the new pipeline.
+func (a *assessor) readersOf(state string) (all []Subject) {
+	states, sinks := a.Downstream(state)
+	for _, name := range states {
+		all = append(all, a.subjectOf(name))
+	}
 	for _, name := range sinks {
-		if a.Was.HasSink(name) {
-			all = append(all, Subject{plandiff.Sink, name})
-		}
+		all = append(all, Subject{plandiff.Sink, name})
 	}
 	return all
+}
+
+// sinksAfter returns the sinks that depend on a state of the new pipeline, and that the previous one has had too.
+func (a *assessor) sinksAfter(state string) []Subject {
+	return slices.DeleteFunc(a.readersOf(state), func(s Subject) bool { return s.Kind != plandiff.Sink || !a.Was.HasSink(s.Name) })
 }
 
 // names reports whether a list of the user's names has a subject, or the view of which it is a part.

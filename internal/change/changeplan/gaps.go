@@ -44,6 +44,25 @@ func (a *assessor) loseToGap(name, gap string) {
 	}
 }
 
+// assessCutSessions finds the later sessions that get no results, because their operator lacks input: see plan.Cutoffs.
+func (a *assessor) assessCutSessions() {
+	const text = "misses each session that begins before the missing input ends, or less than its gap after that, " +
+		"even if its key is new and all its records are read after the migration"
+	for _, name := range a.Resolution.Filled {
+		isEmptied := slices.Contains(a.Fills.Emptied, name)
+		if !isEmptied && !a.Decisions.FromInput || !a.Fills.IsPartial(name) || !a.Facts.HasSessions(name) {
+			continue
+		}
+		for _, s := range a.readersOf(name) {
+			loss := Loss{Subject: s, What: Missed, Text: text, Needs: Decision{Setting: FromInput}, IsDecided: true}
+			if isEmptied {
+				loss.Needs = Decision{StartEmpty, s.Name}
+			}
+			a.lose(loss)
+		}
+	}
+}
+
 // assessNewColumns finds the tables whose stored rows lack a new column. Only an edited reader can use that column.
 func (a *assessor) assessNewColumns() {
 	for _, t := range a.Resolution.Alterations {

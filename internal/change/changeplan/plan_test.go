@@ -21,6 +21,7 @@ func (waitingRows) IsDerived(string) bool               { return false }
 func (waitingRows) HarmOfGap(string) string             { return plan.UndeclaredHarm }
 func (waitingRows) ReplacesKeptRows(string) bool        { return false }
 func (waitingRows) KeepsWindows(string) bool            { return false }
+func (waitingRows) HasSessions(string) bool             { return false }
 func (waitingRows) MayLackWindows(string) bool          { return false }
 func (waitingRows) Followers(string) []string           { return nil }
 func (waitingRows) HasOtherTimers(string) bool          { return false }

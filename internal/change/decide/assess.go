@@ -103,6 +103,13 @@ func (a *answers) KeepsWindows(name string) bool {
 	})
 }
 
+// HasSessions implements changeplan.Facts.
+func (a *answers) HasSessions(name string) bool {
+	return slices.ContainsFunc(a.d.Change.Plan.Exchanges, func(e *plan.Exchange) bool {
+		return e.Rows() != nil && e.Rows().Gap > 0 && e.Rows().Schema.Name == name
+	})
+}
+
 // MayLackWindows implements changeplan.Facts.
 func (a *answers) MayLackWindows(name string) bool {
 	return a.d.Change.MayLackWindows(a.d.OldName(name))

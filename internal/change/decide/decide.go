@@ -135,7 +135,6 @@ func (d *Decision) settle(f *Facts) (err error) {
 		return err
 	}
 	d.warnOfMeanings()
-	d.warnOfCutSessions()
 	if refusal := d.refusedFinding(); refusal != nil {
 		d.Refusal = refusal
 		return nil

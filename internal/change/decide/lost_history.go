@@ -77,20 +77,6 @@ func (d *Decision) lostEdits(past plan.Past, draft *fillplan.Plan) (losses []fil
 	return losses
 }
 
-// warnOfCutSessions says which later sessions have no results, because their operator lacks input: see plan.Cutoffs.
-func (d *Decision) warnOfCutSessions() {
-	var cut []string
-	for _, e := range d.Change.Plan.Exchanges {
-		if st := e.Rows(); st != nil && st.Gap > 0 && d.Fill.IsPartial(st.Schema.Name) {
-			cut = append(cut, st.Schema.Name)
-		}
-	}
-	if cut != nil {
-		d.Warn("%s: a session that begins before the missing input ends, or less than its gap after that, is left out of "+
-			"the output, even if its key is new and all its records are read after the migration", d.shown(cut...))
-	}
-}
-
 // unreproduced returns the text of a loss in one state.
 func (d *Decision) unreproduced(name, what string) string {
 	return "for " + d.shown(name) + ", a replay does not reproduce " + what

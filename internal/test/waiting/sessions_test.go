@@ -3,6 +3,7 @@
 package waiting
 
 import (
+	"encoding/json"
 	"slices"
 	"strings"
 	"testing"
@@ -112,8 +113,13 @@ func TestThePlanSaysWhichLaterSessionsAreLeftOut(t *testing.T) {
 			s.text = strings.Replace(s.text, "30 minutes", "40 minutes", 1)
 			out, err := s.execute("migrate", append(flags, "--dry-run", "--format", "plan-json")...)
 			s.check(err)
-			if !strings.Contains(out, "results: a session that begins before the missing input ends") {
-				t.Errorf("the plan does not mention the sessions:\n%s", out)
+			var plan changeplan.Plan
+			s.check(json.NewDecoder(strings.NewReader(out)).Decode(&plan))
+			isOfSessions := func(l changeplan.Loss) bool {
+				return l.Name == "results" && l.What == changeplan.Missed && strings.Contains(l.Text, "each session that begins")
+			}
+			if !slices.ContainsFunc(plan.Losses, isOfSessions) || strings.Count(out, "session that begins") != 1 {
+				t.Errorf("the plan does not have the sessions once, as a loss:\n%s", out)
 			}
 			s.check(s.migrate(s.text, flags...))
 			s.send(input{"invoices": {event{8, "early", minute(379)}, event{9, "later", minute(381)}}})
