@@ -60,6 +60,8 @@ type Decision struct {
 	fetched []string
 	// missing has the decisions that would end a refusal which no difference or loss explains.
 	missing plan.Migration
+	// completion is the draft with the automatic changes, if those would settle the open differences but need input.
+	completion *Decision
 }
 
 // Change decides the change from the store's pipeline to p. An error means that the request is invalid, or that a fact

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/change/definition"
+	"github.com/tridentd/tridentd/internal/change/fillplan"
 	"github.com/tridentd/tridentd/internal/change/plandiff"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/runaway"
@@ -88,8 +89,8 @@ func (q Request) fillsWithoutLoss(f *Facts, p *plan.Plan) bool {
 	return err == nil && d.Refusal == nil && len(d.Plan.Losses) == 0
 }
 
-// completed adds the automatic changes to decisions that keep the rows of streams, if that settles the change without any
-// input. Otherwise it returns their own draft d, whose refusal will say what is missing.
+// completed adds the automatic changes to decisions that keep the rows of streams, if that settles the change without
+// further input. Otherwise it returns their own draft d, whose refusal will say what is missing.
 func (q Request) completed(f *Facts, d *Decision) *Decision {
 	keepsRows := q.Accept || len(q.Rename)+len(q.StartEmpty) > 0
 	if len(d.Open) == 0 || !keepsRows || len(d.Change.Is.Successors) == 0 {
@@ -97,9 +98,19 @@ func (q Request) completed(f *Facts, d *Decision) *Decision {
 	}
 	q.Automatic = true
 	whole, err := q.draft(f, d.Change.Plan)
-	if err != nil || len(whole.Open) > 0 || whole.Fill.NeedsInput() {
+	if err != nil || len(whole.Open) > 0 {
 		return d
 	}
+	if !whole.Fill.NeedsInput() {
+		return whole
+	}
+	d.completion = whole
+	isImplied := func(name string) bool { return !d.Fills(name) && whole.Fills(name) }
+	hasLoss := func(e fillplan.Effect) bool { return slices.ContainsFunc(e.States, isImplied) }
+	if !q.FromInput || slices.ContainsFunc(whole.Fill.Replayed, isImplied) || slices.ContainsFunc(whole.Fill.Losses, hasLoss) {
+		return d
+	}
+	whole.Request.suffices = true // all losses of its fills follow from the user's own decisions
 	return whole
 }
 

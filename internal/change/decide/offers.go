@@ -86,6 +86,7 @@ func (a *adviser) choose() {
 	asked := plandiff.UserNames(&keeping.Change.Is, given.Rebuild)
 	rebuilding := rebuild(given, slices.Concat(inexact, others))
 	best := improve(keeping, union(inexact, asked), func(names []string) *Decision { return rebuild(minimal, names) })
+	best = a.spare(best, accepting)
 	a.offer(improve(best, best.lossyFills(), func(names []string) *Decision { return a.startEmpty(best, names) }))
 	for _, d := range []*Decision{best, keeping, rebuilding} {
 		a.offer(d)
@@ -93,6 +94,23 @@ func (a *adviser) choose() {
 			a.offer(a.startEmpty(d, d.lossyFills()))
 		}
 	}
+}
+
+// spare takes out of d the lossy fills that would follow from stored rows, unless the given decisions name them.
+func (a *adviser) spare(d *Decision, given plandiff.Decisions) *Decision {
+	first := a.resolve(new(d.Change.MigrationOf(given)))
+	if first == nil || first.completion == nil {
+		return d
+	}
+	isReplayed := func(state string) bool { return slices.Contains(first.completion.Fill.Replayed, state) }
+	return improve(d, first.completion.independentOf(d.lossyFills(), isReplayed), func(names []string) *Decision {
+		spared := plandiff.WithSinkStates(&d.Change.Is, names)
+		rest := d.decisions
+		rest.Rebuild = slices.DeleteFunc(slices.Clone(rest.Rebuild), func(name string) bool {
+			return slices.Contains(spared, name) && !slices.Contains(given.Rebuild, name)
+		})
+		return a.settle(rest)
+	})
 }
 
 // improve returns the decision that try makes for those of some names that then have no loss, and need no decision for another.
@@ -275,7 +293,7 @@ func (d *Decision) lossyFills() (names []string) {
 func (d *Decision) lineage(names []string) map[string]bool {
 	states := slices.Clone(names)
 	for _, name := range names {
-		states = append(states, d.Change.Plan.Report.SinkStates[name]...)
+		states = slices.Concat(states, d.Change.Plan.Report.SinkStates[name], d.Change.Is.SinkOperators[name])
 	}
 	return d.Change.Is.Lineage(states)
 }

@@ -21,6 +21,7 @@ var failedSeeds = map[string][]uint64{
 	"TestAdHoc":             {41704494},
 	"TestEditedEqualsNew":   {94, 178, 170410122, 191701980, 41706468, 41706473},
 	"TestLayers":            {41704521},
+	"TestRandomChains":      {533},
 	"TestRandomDeployments": {41704494},
 	"TestRandomEdits":       {41704502, 41704571, 41704589},
 	"TestRandomSettings":    {197, 257, 295, 400, 618, 861, 862, 1097, 1367, 1473},
