@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/lists"
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/change/fillplan"
 	"github.com/tridentd/tridentd/internal/change/plandiff"
@@ -106,15 +107,9 @@ func (a *assessor) hasLoss(s Subject, kinds ...LossKind) bool {
 }
 
 // readersOf returns the named states and the sinks that depend on a state of the new pipeline.
-func (a *assessor) readersOf(state string) (all []Subject) {
+func (a *assessor) readersOf(state string) []Subject {
 	states, sinks := a.Downstream(state)
-	for _, name := range states {
-		all = append(all, a.subjectOf(name))
-	}
-	for _, name := range sinks {
-		all = append(all, Subject{plandiff.Sink, name})
-	}
-	return all
+	return append(lists.Map(states, a.subjectOf), lists.Map(sinks, func(name string) Subject { return Subject{plandiff.Sink, name} })...)
 }
 
 // sinksAfter returns the sinks that depend on a state of the new pipeline, and that the previous one has had too.
@@ -161,9 +156,7 @@ func (a *assessor) subjectsOf(d *plan.Definition, states []string) (all []Subjec
 	if len(named)+len(all) == 0 {
 		named = others
 	}
-	for _, name := range named {
-		all = append(all, a.subjectOf(name))
-	}
+	all = append(all, lists.Map(named, a.subjectOf)...)
 	slices.SortFunc(all, func(x, y Subject) int { return strings.Compare(x.String(), y.String()) })
 	return slices.Compact(all)
 }

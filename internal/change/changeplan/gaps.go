@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/lists"
 	"github.com/tridentd/tridentd/internal/change/plandiff"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -118,9 +119,7 @@ func (a *assessor) recipientsOf(name string) (all []Subject) {
 	if a.Is.Roles.Is(name, plan.RoleNamed) {
 		states = append(states, name)
 	}
-	for _, state := range slices.DeleteFunc(states, a.beginsEmpty) {
-		all = append(all, a.subjectOf(state))
-	}
+	all = lists.Map(slices.DeleteFunc(states, a.beginsEmpty), a.subjectOf)
 	for _, sink := range sinks {
 		if a.Was.HasSink(sink) || a.returns(name) {
 			all = append(all, Subject{plandiff.Sink, sink})

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/lists"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/change/fillplan"
 	"github.com/tridentd/tridentd/internal/change/plandiff"
@@ -141,10 +142,7 @@ func (a *assessor) canReplace(h, old plan.Holder) bool {
 
 // hasSameClocks reports whether an operator follows the same watermarks as a stored one.
 func (a *assessor) hasSameClocks(h, old plan.Holder) bool {
-	var clocks []string
-	for _, source := range old.Clocks {
-		clocks = append(clocks, a.newSource(source))
-	}
+	clocks := lists.Map(old.Clocks, a.newSource)
 	slices.Sort(clocks)
 	return slices.Equal(clocks, h.Clocks)
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
+	"github.com/tridentd/tridentd/internal/base/lists"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/rel"
@@ -203,11 +204,8 @@ func (c *comparison) originOf(to, from *cell) (o plan.ColumnOrigin, ok bool) {
 }
 
 // kindsOf returns the types in which the fields of a term are held.
-func (v *version) kindsOf(t term) (all []vec.Type) {
-	for _, f := range sortedFields(t.fields) {
-		all = append(all, v.declared[f].Type.Column())
-	}
-	return all
+func (v *version) kindsOf(t term) []vec.Type {
+	return lists.Map(sortedFields(t.fields), func(f field) vec.Type { return v.declared[f].Type.Column() })
 }
 
 // storedScale returns the scale of the stored terms of a sum whose scales vary from now on.

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/lists"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/rel"
@@ -107,12 +108,7 @@ func (v *version) expr(e *scalar.Expr) term {
 	return t
 }
 
-func (v *version) exprs(all []*scalar.Expr) (terms []term) {
-	for _, e := range all {
-		terms = append(terms, v.expr(e))
-	}
-	return terms
-}
+func (v *version) exprs(all []*scalar.Expr) []term { return lists.Map(all, v.expr) }
 
 func constant(c value.Value) term {
 	switch c.Kind() {

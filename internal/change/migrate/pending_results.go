@@ -8,6 +8,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/enc"
+	"github.com/tridentd/tridentd/internal/base/lists"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/change/decide"
@@ -98,10 +99,7 @@ func (f *filling) restoreUpdater(ctx context.Context, staged *pebblestate.DB, ta
 // checkWaiting warns if another number of rows waits for the watermark, and a sink has had the results of the others.
 func (f *filling) checkWaiting(ctx context.Context, staged *pebblestate.DB, st *plan.State, items plan.Waiting) error {
 	name := st.Schema.Name
-	var sinks []string
-	for _, sink := range f.r.Change.RemainingSinksAfter(name) {
-		sinks = append(sinks, "sink "+sink)
-	}
+	sinks := lists.Map(f.r.Change.RemainingSinksAfter(name), func(sink string) string { return "sink " + sink })
 	if sinks == nil {
 		return nil
 	}

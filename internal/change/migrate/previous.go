@@ -74,12 +74,9 @@ func rejectsRows(s *plan.Source) bool { return s.OnBad != plan.Stop }
 
 // keepsQueries reports whether no view or sink is changed or removed.
 func keepsQueries(was, is *plan.Definition) bool {
-	for _, old := range was.Queries {
-		if !slices.ContainsFunc(is.Queries, func(q plan.QueryPlan) bool { return q.Query == old.Query }) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(was.Queries, func(old plan.QueryPlan) bool {
+		return !slices.ContainsFunc(is.Queries, func(q plan.QueryPlan) bool { return q.Query == old.Query })
+	})
 }
 
 // compileStored compiles the script of a store with the settings of p. It fails unless that gives the stored pipeline.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/lists"
 	"github.com/tridentd/tridentd/internal/base/shape"
 	"github.com/tridentd/tridentd/internal/change/plantext"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -70,11 +71,8 @@ func (r *resolver) adoptNames(view string) {
 // columnsOf returns all columns of a table.
 func columnsOf(table *state.Schema) []state.Column { return slices.Concat(table.Key, table.Values) }
 
-func columnNames(columns []state.Column) (names []string) {
-	for _, c := range columns {
-		names = append(names, c.Name)
-	}
-	return names
+func columnNames(columns []state.Column) []string {
+	return lists.Map(columns, func(c state.Column) string { return c.Name })
 }
 
 // tableStep decodes a step that leads to a table.

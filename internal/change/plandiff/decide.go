@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/aggfunc"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/lists"
 	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/sorting"
@@ -335,13 +336,7 @@ func (r *resolver) holds(name string) bool {
 }
 
 func (r *resolver) storedNames() []string {
-	var all []string
-	for _, s := range r.stored {
-		if !plan.IsEngineState(s.Name) {
-			all = append(all, s.Name)
-		}
-	}
-	return all
+	return slices.DeleteFunc(lists.Map(r.stored, func(s state.Schema) string { return s.Name }), plan.IsEngineState)
 }
 
 // settle adds the step that resolves d. If d needs a decision that the user has not made, it adds d to the open
@@ -432,19 +427,11 @@ func noSuch(kind, name, where string, have []string) error {
 }
 
 func namesIn(all []plan.Part) []string {
-	var list []string
-	for _, p := range all {
-		list = append(list, p.Name)
-	}
-	return list
+	return lists.Map(all, func(p plan.Part) string { return p.Name })
 }
 
 func statesIn(all []plan.StateDefinition) []string {
-	var list []string
-	for _, s := range all {
-		list = append(list, s.Schema.Name)
-	}
-	return list
+	return lists.Map(all, func(s plan.StateDefinition) string { return s.Schema.Name })
 }
 
 func sameSchema(a, b *state.Schema) bool {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/lists"
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -73,11 +74,8 @@ func (s LedgerStep) String() string {
 }
 
 // EncodeSteps returns txstate.Entry.Migrated.
-func EncodeSteps(steps []LedgerStep) (migrated []string) {
-	for _, s := range steps {
-		migrated = append(migrated, s.String())
-	}
-	return migrated
+func EncodeSteps(steps []LedgerStep) []string {
+	return lists.Map(steps, func(s LedgerStep) string { return s.String() })
 }
 
 // DecodeSteps is the inverse of EncodeSteps. A text of an unknown form becomes the Action of a step without a Name.

@@ -429,8 +429,7 @@ func (c *comparison) schema(was, is *plan.StateDefinition) {
 	case fits && !sameCells(was.Cells, is.Cells, order):
 		d.Aspect = "the type of an aggregate's argument"
 		d.Need = Rebuild
-		d.Was = ""
-		d.Is = ""
+		d.Was, d.Is = "", ""
 		d.Means = "the stored values cannot be combined with values of the new type"
 		c.add(d)
 	case !sameForm(a, b):
@@ -510,12 +509,10 @@ func (c *comparison) paths(was, is *plan.StateDefinition) {
 			switch {
 			case n >= len(ws):
 				d.Aspect = "it is also fed from " + source
-				d.Was = ""
-				d.Is = stepsText(is[n].Steps)
+				d.Was, d.Is = "", stepsText(is[n].Steps)
 			case n >= len(is):
 				d.Aspect = "it isn't fed from " + source + " any more"
-				d.Was = stepsText(ws[n].Steps)
-				d.Is = ""
+				d.Was, d.Is = stepsText(ws[n].Steps), ""
 			case slices.Equal(ws[n].Steps, is[n].Steps):
 				continue
 			default:
@@ -524,8 +521,7 @@ func (c *comparison) paths(was, is *plan.StateDefinition) {
 				d.Was, d.Is = stepsText(w), stepsText(i)
 				if beginsWithQuery(&c.was, w) && beginsWithQuery(&c.is, i) { // their digests would mean nothing to the user
 					d.Aspect = "its query of " + source + " has changed"
-					d.Was = ""
-					d.Is = ""
+					d.Was, d.Is = "", ""
 				}
 			}
 			c.add(d)
@@ -559,9 +555,8 @@ func dropsLateChanges(d *plan.Definition, s *plan.StateDefinition) bool {
 // middle removes the common prefix and the common suffix of two lists of steps. at is the length of the prefix.
 func middle(a, b []string) (at int, x, y []string) {
 	for len(a) > 0 && len(b) > 0 && a[0] == b[0] {
-		a = a[1:]
-		b = b[1:]
-		at = at + 1
+		a, b = a[1:], b[1:]
+		at++
 	}
 	for len(a) > 0 && len(b) > 0 && a[len(a)-1] == b[len(b)-1] {
 		a, b = a[:len(a)-1], b[:len(b)-1]

@@ -193,8 +193,7 @@ func (r *resolver) reword(s *plan.QuerySink) {
 	}
 	d := r.out.Differences[i]
 	d.Sink = s.Name
-	d.Was = ""
-	d.Is = ""
+	d.Was, d.Is = "", ""
 	d.Means = "its destination must get the rows of its query"
 	if r.was.Sink(s.Name) != nil && d.Aspect != "added" {
 		d.Aspect = "its query, its key or its destination has changed"

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/lists"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -15,12 +16,7 @@ import (
 
 // namesOf returns the names that occur in a or in b, sorted and without duplicates.
 func namesOf[T any](a, b []T, name func(T) string) []string {
-	all := make([]string, 0, len(a)+len(b))
-	for _, list := range [][]T{a, b} {
-		for _, v := range list {
-			all = append(all, name(v))
-		}
-	}
+	all := append(lists.Map(a, name), lists.Map(b, name)...)
 	slices.Sort(all)
 	return slices.Compact(all)
 }
@@ -57,13 +53,7 @@ func setting(p *plan.Part, name string) plan.Setting {
 func settingText(p *plan.Part, name string) string { return setting(p, name).Value }
 
 func pathsFrom(all []plan.Path, source string) []plan.Path {
-	var found []plan.Path
-	for _, w := range all {
-		if w.Source == source {
-			found = append(found, w)
-		}
-	}
-	return found
+	return lists.Filter(all, func(w plan.Path) bool { return w.Source == source })
 }
 
 func stepsText(steps []string) string {

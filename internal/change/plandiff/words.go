@@ -156,13 +156,11 @@ func (w Wording) difference(d Difference) (_ Difference, named bool) {
 		d.Was, d.Is = "", ""
 	case ofState && d.Kind != Table:
 		d.Aspect = "its query has changed"
-		d.Was = ""
-		d.Is = ""
+		d.Was, d.Is = "", ""
 		d.Means = ""
 	case ofState && columns != "":
 		d.Aspect = columns
-		d.Was = ""
-		d.Is = ""
+		d.Was, d.Is = "", ""
 		d.Means = ""
 	case ofState:
 		d.Aspect = "its options"
@@ -229,12 +227,10 @@ func (w Wording) describeFormat(d *Difference, columns string) {
 	}
 	if wasFormat == isFormat && columns != "" {
 		d.Aspect = columns
-		d.Was = ""
-		d.Is = ""
+		d.Was, d.Is = "", ""
 	} else if wasFormat != isFormat {
 		d.Aspect = "its format"
-		d.Was = wasFormat
-		d.Is = isFormat
+		d.Was, d.Is = wasFormat, isFormat
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/tridentd/tridentd/internal/base/lists"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/lower"
 )
@@ -15,7 +16,7 @@ import (
 // rows. isMarked reports whether a stored state has an accepted or partial history.
 func Inherit(e Edit, rebuilt []string, isMarked func(state string) bool) (all [][]algebra.Inheritance) {
 	h := heirs{pairing: newPairing(e), rebuilt: rebuilt, retired: e.Retired, isMarked: isMarked}
-	edited := matching(h.is, func(v *version) bool {
+	edited := lists.Filter(h.is, func(v *version) bool {
 		was := h.before[v.Name]
 		return was == nil || !bytes.Equal(was.Plan, v.Plan)
 	})
@@ -89,7 +90,7 @@ func (h heirs) adapt(v *version, x *operator) {
 	if !x.Appends { // it can be filled from stored rows
 		return
 	}
-	x.Lifted = matching(x.Conditions, func(id string) bool {
+	x.Lifted = lists.Filter(x.Conditions, func(id string) bool {
 		return !slices.Contains(old.Conditions, id) || slices.Contains(old.Lifted, id)
 	})
 	x.Guards = x.Lifted != nil && (x.CanFail || old.Guards)
@@ -128,7 +129,7 @@ func retyped(old, x *operator) []string {
 // inOrderOf sorts the columns of an operator as its predecessor has them. One of them may have another expression. It
 // returns nil if they do not correspond, or have only one order.
 func inOrderOf(was, is []string) []string {
-	added := matching(is, func(column string) bool { return !slices.Contains(was, column) })
+	added := lists.Filter(is, func(column string) bool { return !slices.Contains(was, column) })
 	if len(is) < 2 || len(was) != len(is) || len(added) > 1 {
 		return nil
 	}

@@ -12,6 +12,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/lists"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/lower"
@@ -84,22 +85,22 @@ func (p *pairing) predecessor(v *version, x *operator) (_ *operator, isAmbiguous
 		return nil, false
 	}
 	hasKey := func(o *operator) bool { return o.Key == x.Key }
-	candidates, rivals := matching(was.Operators, hasKey), matching(v.Operators, hasKey)
+	candidates, rivals := lists.Filter(was.Operators, hasKey), lists.Filter(v.Operators, hasKey)
 	if candidates == nil && x.Groups != "" {
-		candidates = matching(was.Operators, func(o *operator) bool { return hasOtherJoins(o, x) })
-		rivals = matching(v.Operators, func(o *operator) bool { return o.Groups == x.Groups })
+		candidates = lists.Filter(was.Operators, func(o *operator) bool { return hasOtherJoins(o, x) })
+		rivals = lists.Filter(v.Operators, func(o *operator) bool { return o.Groups == x.Groups })
 	}
 	if view := p.before[x.View]; view != nil {
-		if own := matching(candidates, ofView(view.Name)); own != nil {
+		if own := lists.Filter(candidates, ofView(view.Name)); own != nil {
 			candidates = own
-			rivals = matching(rivals, ofView(x.View))
+			rivals = lists.Filter(rivals, ofView(x.View))
 		}
 	}
 	if same := only(candidates, countsLike(x)); same != nil {
 		return same, false
 	}
-	gone := matching(candidates, func(o *operator) bool { return !slices.ContainsFunc(rivals, countsLike(o)) })
-	added := matching(rivals, func(o *operator) bool { return !slices.ContainsFunc(candidates, countsLike(o)) })
+	gone := lists.Filter(candidates, func(o *operator) bool { return !slices.ContainsFunc(rivals, countsLike(o)) })
+	added := lists.Filter(rivals, func(o *operator) bool { return !slices.ContainsFunc(candidates, countsLike(o)) })
 	if len(gone) == 1 && len(added) == 1 {
 		return gone[0], false
 	}
@@ -163,18 +164,9 @@ func countsLike(x *operator) func(*operator) bool {
 	return func(o *operator) bool { return o.Rows == x.Rows || o.Counts == x.Counts }
 }
 
-func matching[T any](all []T, f func(T) bool) (some []T) {
-	for _, e := range all {
-		if f(e) {
-			some = append(some, e)
-		}
-	}
-	return some
-}
-
 // only returns the element for which f is true, or nil unless there is exactly one.
 func only[T any](all []*T, f func(*T) bool) *T {
-	if some := matching(all, f); len(some) == 1 {
+	if some := lists.Filter(all, f); len(some) == 1 {
 		return some[0]
 	}
 	return nil
