@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/lists"
 	"github.com/tridentd/tridentd/internal/change/fillplan"
 	"github.com/tridentd/tridentd/internal/change/plandiff"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -27,7 +28,8 @@ func (a *assessor) parts() []Part {
 		if s.Kind == plandiff.State && !a.InSQL {
 			s = a.subjectOf(s.Name)
 		}
-		d.States = slices.DeleteFunc(slices.Clone(d.States), a.Resolution.Roles.IsCompanion)
+		isNamed := func(name string) bool { return a.Resolution.Roles.Is(name, plan.RoleNamed) }
+		d.States = lists.Filter(plandiff.ShortNames(a.Is, d.States), isNamed)
 		a.plan.open.add(s, Undecided, d.Text())
 	}
 	a.plan.keepsCounts = len(a.Resolution.Accepted()) > 0

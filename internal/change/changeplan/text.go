@@ -8,6 +8,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/lists"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/internal/change/plandiff"
@@ -78,11 +79,19 @@ func (p *Plan) known(subjects []Subject) []Subject {
 	return named
 }
 
-func (p *Plan) lines(all statements, limit int) (lines []string) {
-	for _, s := range all {
-		lines = append(lines, list(p.known(s.subjects), limit)+": "+s.text)
+func (p *Plan) lines(all statements, limit int) []string {
+	return lists.Map(all, func(s statement) string {
+		return list(lists.Map(p.known(s.subjects), p.inStream), limit) + ": " + s.text
+	})
+}
+
+// inStream describes the state of a join or of another step by its stream. It leaves any other subject as it is.
+func (p *Plan) inStream(s Subject) Subject {
+	kinds := map[plan.Role]string{plan.RoleJoin: "a join in stream", plan.RoleStep: "a step in stream"}
+	if id := p.roles[s.Name]; s.Kind == plandiff.State && kinds[id.Role] != "" {
+		return Subject{kinds[id.Role], id.Owner}
 	}
-	return lines
+	return s
 }
 
 func lossLines(losses []Loss, lead string, limit int) (lines []string) {

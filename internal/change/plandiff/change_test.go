@@ -104,7 +104,7 @@ func TestWhatGoesOnAndWhatDoesNot(t *testing.T) {
 		}, Accept, "state b: it is also fed from lines: sum"},
 		{"a source feeds it no more", func(d *plan.Definition) { d.States[1].Paths[0].Source = "lines" }, Accept, "isn't fed from other any more"},
 		{"the policy", func(d *plan.Definition) { d.Sources[0].Settings[1].Value = "skip" }, Nothing, "on_bad_record: was stop, is skip; it counts from now on"},
-		{"another aggregate", func(d *plan.Definition) { d.States[0].Schema = schema("a", "count", "sum") }, Accept, "its aggregates: was [count count(int)] by [k string], is [count count(int), sum sum(int)] by [k string]"},
+		{"another aggregate", func(d *plan.Definition) { d.States[0].Schema = schema("a", "count", "sum") }, Accept, "its aggregates: was count (count of int) for each k (string), is count (count of int) and sum (sum of int) for each k (string)"},
 		{"another name of a column", func(d *plan.Definition) { d.States[0].Schema.Values[0].Name = "n" }, Accept, "names of columns"},
 		{"another window", func(d *plan.Definition) { d.States[0].Schema.Window = &state.Window{Size: 1e9} }, Rebuild, "in windows of 1s"},
 		{"a new state", func(d *plan.Definition) {

@@ -434,7 +434,7 @@ func (c *comparison) schema(was, is *plan.StateDefinition) {
 		c.add(d)
 	case !sameForm(a, b):
 		d.Aspect, d.Need = "what it keeps", Rebuild
-		d.Means = "what is kept can't be read as that"
+		d.Means = "its stored rows do not fit that"
 		c.add(d)
 	case d.Was != d.Is:
 		d.Aspect, d.Need = "names of columns", Accept

@@ -1,6 +1,7 @@
 package plandiff
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -65,18 +66,21 @@ func stepsText(steps []string) string {
 
 // schemaText describes the columns and the windows of a state. It omits the name and the retention.
 func schemaText(s *state.Schema) string {
-	columns := func(cols []state.Column) string {
-		var parts []string
-		for _, c := range cols {
-			text := c.Name + " " + c.Type
-			if c.Agg != "" {
-				text = fmt.Sprintf("%s %s(%s)", c.Name, c.Agg, c.Type)
-			}
-			parts = append(parts, text)
-		}
-		return "[" + strings.Join(parts, ", ") + "]"
+	text := cmp.Or(phrase.And(lists.Map(s.Values, columnText)), "an entry")
+	if len(s.Key) > 0 {
+		text += " for each " + phrase.And(lists.Map(s.Key, columnText))
 	}
-	return strings.TrimSpace(columns(s.Values) + " by " + columns(s.Key) + windowText(s.Window))
+	return text + windowText(s.Window)
+}
+
+func columnText(c state.Column) string {
+	if c.Agg != "" {
+		return fmt.Sprintf("%s (%s of %s)", c.Name, c.Agg, c.Type)
+	}
+	if c.Type == "" { // it stands for a setting of an operator
+		return c.Name
+	}
+	return fmt.Sprintf("%s (%s)", c.Name, c.Type)
 }
 
 func windowText(w *state.Window) string {

@@ -188,3 +188,23 @@ func BenchmarkRefusal(b *testing.B) {
 		})
 	}
 }
+
+func TestARefusalInYAMLDescribesAStepInWords(t *testing.T) {
+	p := withExpiredOrders(t, "shop.yaml", `pipeline: shop
+sources:
+  orders: {file: {paths: ["orders-*.jsonl"]}, decode: json, types: {id: int, customer: string}}
+streams:
+  counted:
+    from: orders
+    steps:
+      - dedup: {by: [id], ttl: 24h}
+      - group_by: [customer]
+      - aggregate: {n: count()}
+`)
+	p.edit("by: [id]", "by: [id, customer]")
+	refusal := p.exits(exitUsage, "migrate")
+	p.says(refusal, "a step in stream counted: what it keeps: was an entry for each id (int), is an entry for each id (int) and")
+	if strings.Contains(refusal, "state counted.") || strings.Contains(refusal, "] by [") {
+		t.Errorf("the refusal shows the store's own names or notation:\n%s", refusal)
+	}
+}
