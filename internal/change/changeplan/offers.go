@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/lists"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -112,9 +113,7 @@ func FlagsOf(m *plan.Migration) (flags cmdline.Flags) {
 	if m.Accept {
 		flags = append(flags, cmdline.Accept)
 	}
-	for _, r := range m.Rename {
-		flags = append(flags, cmdline.Rename.Set(r))
-	}
+	flags = append(flags, cmdline.Rename.Each(lists.Map(m.Rename, plan.Rename.String))...)
 	for _, name := range m.Rebuild {
 		if name == plan.EveryState {
 			flags = append(flags, cmdline.RebuildAll)
@@ -123,9 +122,7 @@ func FlagsOf(m *plan.Migration) (flags cmdline.Flags) {
 		}
 	}
 	flags = slices.Concat(flags, cmdline.Backfill.Each(m.Backfill), cmdline.StartEmpty.Each(m.StartEmpty), cmdline.Drop.Each(m.Drop))
-	for _, f := range m.DropFields {
-		flags = append(flags, cmdline.DropField.Set(f))
-	}
+	flags = append(flags, cmdline.DropField.Each(lists.Map(m.DropFields, plan.StoredField.String))...)
 	if m.FromInput {
 		flags = append(flags, cmdline.FromInput)
 	}

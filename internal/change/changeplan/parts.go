@@ -20,10 +20,8 @@ func (a *assessor) parts() []Part {
 		}
 	}
 	for _, d := range a.words.Differences(a.Resolution.Open) {
-		s := Subject{d.Kind, d.Name}
-		if d.Sink != "" {
-			s = Subject{plandiff.Sink, d.Sink}
-		}
+		var s Subject
+		s.Kind, s.Name = d.KindAndName()
 		list.add(Part{Subject: s, Outcome: Undecided, Details: []string{describeAspect(&d)}})
 		if s.Kind == plandiff.State && !a.InSQL {
 			s = a.subjectOf(s.Name)

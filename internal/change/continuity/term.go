@@ -115,10 +115,7 @@ func constant(c value.Value) term {
 	case value.Int, value.Decimal:
 		return combine("number " + c.String())
 	case value.List:
-		var elements []term
-		for _, e := range c.List() {
-			elements = append(elements, constant(e))
-		}
+		elements := lists.Map(c.List(), constant)
 		return combine("list", elements...)
 	default:
 		return combine("constant " + string(value.AppendBinary(nil, c)))

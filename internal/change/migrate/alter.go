@@ -3,6 +3,7 @@ package migrate
 import (
 	"errors"
 
+	"github.com/tridentd/tridentd/internal/base/lists"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/change/plandiff"
 	"github.com/tridentd/tridentd/internal/change/relayout"
@@ -53,10 +54,7 @@ func (a *Altered) convertLoaded(_, row []byte) ([]byte, error) {
 
 // alterationOf returns the conversion of a table's rows. It is not safe for concurrent use.
 func alterationOf(a plandiff.Alteration) cdc.Alteration {
-	var from []int
-	for _, c := range a.Is.Values {
-		from = append(from, plandiff.ColumnIndex(a.Was.Values, c.Name))
-	}
+	from := lists.Map(a.Is.Values, func(c state.Column) int { return plandiff.ColumnIndex(a.Was.Values, c.Name) })
 	values := make([]value.Value, len(a.Was.Values))
 	unfit := make([]*value.UnfitError, len(values))
 	return cdc.Alteration{From: from, Row: func(row []byte) (_ []byte, err error) {

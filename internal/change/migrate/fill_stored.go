@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/lists"
 	"github.com/tridentd/tridentd/internal/change/fill"
 	"github.com/tridentd/tridentd/internal/change/fillplan"
 	"github.com/tridentd/tridentd/internal/op/failing"
@@ -138,12 +139,7 @@ func (f *filling) addRounds(operators *fill.Operators, d *plan.Plan) {
 
 // subject names what is filled, as the pipeline's file does.
 func (f *filling) subject() string {
-	var names []string
-	for _, name := range f.r.Filled {
-		if f.r.Roles.Is(name, plan.RoleNamed) {
-			names = append(names, name)
-		}
-	}
+	names := lists.Filter(f.r.Filled, func(name string) bool { return f.r.Roles.Is(name, plan.RoleNamed) })
 	for _, s := range f.r.Resends {
 		names = append(names, s.Name)
 	}

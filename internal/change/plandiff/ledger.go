@@ -50,7 +50,7 @@ func encodeFeeds(states []string) string { return feedsMark + strings.Join(state
 func (s *Step) Ledger() LedgerStep {
 	recorded := LedgerStep{Action: s.Action, Name: s.Name, Old: s.Old}
 	if s.Action == ActionAccept {
-		recorded.Kind, recorded.Name = s.Difference.subject()
+		recorded.Kind, recorded.Name = s.Difference.KindAndName()
 		recorded.Difference, recorded.Feeds = s.Difference.describe()
 	}
 	return recorded

@@ -75,11 +75,12 @@ type Difference struct {
 
 // Subject names what differs, with its kind.
 func (d *Difference) Subject() string {
-	kind, name := d.subject()
+	kind, name := d.KindAndName()
 	return kind + " " + name
 }
 
-func (d *Difference) subject() (kind, name string) {
+// KindAndName returns the two parts of Subject.
+func (d *Difference) KindAndName() (kind, name string) {
 	if d.Sink != "" {
 		return Sink, d.Sink
 	}

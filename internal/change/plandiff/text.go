@@ -27,10 +27,8 @@ func part(all []plan.Part, name string) *plan.Part {
 	if found {
 		return &all[at]
 	}
-	for i := range all { // a source that returns is appended
-		if all[i].Name == name {
-			return &all[i]
-		}
+	if i := slices.IndexFunc(all, func(p plan.Part) bool { return p.Name == name }); i >= 0 { // a source that returns is appended
+		return &all[i]
 	}
 	return nil
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/tridentd/tridentd/internal/op/over"
 	"github.com/tridentd/tridentd/internal/op/topn"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/state"
 )
 
 // wideningSteps converts the integers that plan.Layout.Widened lists, and applies plan.Layout.Delay. op is the operator
@@ -45,12 +44,7 @@ func wideningSteps(w *plandiff.Rewrite, op plan.Operator) ([]Step, error) {
 	if !join.IsInterval(op) {
 		return nil, fmt.Errorf("the rows of %T cannot be converted", op)
 	}
-	return []Step{packedRows(rows, join.RewriteInterval(keyColumns, sides))}, nil
-}
-
-// packedRows returns the step for a conversion of values that reads other rows of the state.
-func packedRows(s *state.Schema, convert plan.RewriteRow) Step {
-	return Step{From: s.Name, To: *s, Value: convert, Packed: true}
+	return []Step{{From: rows.Name, To: *rows, Value: join.RewriteInterval(keyColumns, sides), Packed: true}}, nil
 }
 
 func toDecimal(v value.Value) (value.Value, error) { return Widened(v, vec.Decimal.String()), nil }
