@@ -197,12 +197,13 @@ streams:
   counted:
     from: orders
     steps:
-      - dedup: {by: [id], ttl: 24h}
+      - dedup: {by: [id]}
       - group_by: [customer]
       - aggregate: {n: count()}
 `)
 	p.edit("by: [id]", "by: [id, customer]")
-	refusal := p.exits(exitUsage, "migrate")
+	// The commands that follow, and their losses, have the name by which a decision refers to the step.
+	refusal, _, _ := strings.Cut(p.exits(exitUsage, "migrate"), "Undo the change")
 	p.says(refusal, "a step in stream counted: what it keeps: was an entry for each id (int), is an entry for each id (int) and")
 	if strings.Contains(refusal, "state counted.") || strings.Contains(refusal, "] by [") {
 		t.Errorf("the refusal shows the store's own names or notation:\n%s", refusal)
