@@ -140,7 +140,7 @@ type SourceTime = watermark.SourceTime
 
 // Stall says why a watermark does not rise. Only the process that runs the batches reports one.
 //
-//	Cause          a string type    such as "paused", "old_records" or "quiet_partition"; the HTTP API lists them all
+//	Cause          Cause            a string such as "paused", "old_records" or "quiet_partition"; see the HTTP API
 //	Partition      batch.Partition  the one at fault; it has no topic if the cause is not one partition
 //	NeedsAttention bool             false for what a healthy pipeline also has, such as a quiet source or a backlog
 //	Message        string

@@ -32,6 +32,7 @@ func TestStatusTypesDocumentEveryMember(t *testing.T) {
 		DatabaseStatus{},
 		PartitionTime{},
 		SourceTime{},
+		Stall{},
 	} {
 		types[reflect.TypeOf(v).Name()] = reflect.TypeOf(v)
 	}
