@@ -85,7 +85,7 @@ func TestReloadFollowsEditsOfViews(t *testing.T) {
 	j.Tells(j.Succeeds("replay", "--verify", "--min-batches", "1"), "equal")
 	j.Tells(j.Succeeds("reload"), "no stored result is affected")
 	bases, err := os.ReadDir(filepath.Join(j.Store(), pebblestate.BasesDir))
-	if err != nil || len(bases) != 3 || savepointCount(j) != 0 || len(j.Migrations()) != edits {
+	if err != nil || len(bases) != edits || savepointCount(j) != 0 || len(j.Migrations()) != edits {
 		t.Errorf("%d bases (%v), %d savepoints, the migrations %q", len(bases), err, savepointCount(j), j.Migrations())
 	}
 }

@@ -109,7 +109,7 @@ func TestAnEarlierTxidIsReadWithItsOwnVersion(t *testing.T) {
 	j.Replace(firstViews, secondViews)
 	j.Does("migrate", "--rebuild", "all") // which takes a savepoint
 	showsFirstVersion(j, asOf)
-	j.RefusesRead(notComputed, "query", "added", asOf)
+	j.RefusesRead("the history of view added begins at txid 2, where it was added", "query", "added", asOf)
 	j.RefusesRead(notComputed, "query", "--sql", "TABLE added", asOf)
 }
 
