@@ -30,7 +30,8 @@ func stateDeleteCommand(a *app) *cobra.Command {
 		Use:   a.help.usage("delete", "NAME [KEY...]"),
 		Short: "Delete keys from a table, an updater or an aggregate",
 		Long: "delete removes a key with its row and its timers. Each KEY is the value of one key column, in order. It is taken\n" +
-			"literally, so add no quotes or escapes. A time needs an offset, unless the pipeline is in SQL and its zone is UTC.\n" +
+			"literally, so add no quotes or escapes. A time needs an offset" +
+			a.help.choose(", unless the pipeline is in SQL and its zone is UTC", "") + ".\n" +
 			"The word null selects a null number, boolean or timestamp. A null in a text column cannot be deleted.\n\n" +
 			"NAME is a table, an updater, or an aggregate of append-only input without windows" +
 			a.help.choose(": in SQL, the view with the\nGROUP BY. The views, ", ".\nThe ") +
