@@ -45,17 +45,17 @@ type Result struct {
 }
 
 // noteIfLate updates Late for a row that the task of a partition has rejected.
-func (res *Result) noteIfLate(r *plan.Rejected, task batch.Partition) {
-	if r.Kind != plan.RejectLate {
+func (r *Result) noteIfLate(row *plan.Rejected, task batch.Partition) {
+	if row.Kind != plan.RejectLate {
 		return
 	}
-	if res.Late == nil {
-		res.Late = map[batch.Partition]bool{}
+	if r.Late == nil {
+		r.Late = map[batch.Partition]bool{}
 	}
-	if r.From != nil {
-		task = r.From.Partition
+	if row.From != nil {
+		task = row.From.Partition
 	}
-	res.Late[task] = true
+	r.Late[task] = true
 }
 
 // assemble combines the output of all stages with the previous batch's carry. It reads only what has spilled.
