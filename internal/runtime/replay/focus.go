@@ -5,7 +5,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
@@ -31,6 +30,13 @@ func (x *Edits) focusOn(states ...string) *focus {
 
 // has reports whether the run computes a state.
 func (f *focus) has(state string) bool { return f.owners[f.is.Roles.Owner(state)] }
+
+// hasImport reports whether a static table holds the imported rows of a state that the run computes.
+func (f *focus) hasImport(table string) bool {
+	return slices.ContainsFunc(f.is.States, func(s plan.StateDefinition) bool {
+		return f.has(s.Schema.Name) && compute.ImportTable(s.Schema.Name) == table
+	})
+}
 
 // compares reports whether the writes to a state must match the ledger. Those of an operator can depend on its readers.
 func (f *focus) compares(state string) bool {
@@ -124,8 +130,7 @@ func (r *run) narrow(ctx context.Context, db *pebblestate.DB) error {
 // narrowEntry removes from an entry what is outside the focus.
 func (r *run) narrowEntry(e *txstate.Entry) {
 	imported := slices.DeleteFunc(slices.Clone(e.Statics), func(v txstate.StaticVersion) bool {
-		state, isImport := strings.CutPrefix(v.Name, compute.ImportTable(""))
-		return !isImport || !r.focus.has(state)
+		return !r.focus.hasImport(v.Name)
 	})
 	suspensions := e.Suspensions
 	r.translateEntry(e, func(source string) string { return source })

@@ -21,7 +21,7 @@ import (
 // A ledger may have been written by several plans in turn, and a plan can reproduce only its own batches. So a replay
 // runs the last stretch of consecutive batches of its own plan, up to the requested txid. It starts from a copy of the
 // store at or after the beginning of that stretch. A stretch never crosses a migration, because the ledger does not
-// record the rows that a migration has changed.
+// record the rows that a migration has changed. Only a run with a focus goes beyond a stretch.
 
 // PlanChange is a point of the ledger at which the plan changed.
 type PlanChange struct {

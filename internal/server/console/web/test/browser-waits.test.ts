@@ -132,7 +132,7 @@ describe("the explanations of missing and slow results, in Chromium", () => {
     assert.equal(await page.getByText("Healthy and keeping up").count(), 0);
   });
 
-  test("a paused pipeline is told to resume", async () => {
+  test("the remedy for a paused pipeline is to resume", async () => {
     await daemon.post("pause");
     await shows("it is paused");
     await page.locator(".notice", { hasText: "Paused after" }).getByText("resume shop.sql").waitFor();
