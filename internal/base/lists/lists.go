@@ -19,3 +19,13 @@ func Filter[T any](all []T, f func(T) bool) (some []T) {
 	}
 	return some
 }
+
+// Find returns a pointer to the first element for which f is true, or nil.
+func Find[T any](all []T, f func(T) bool) *T {
+	for i := range all {
+		if f(all[i]) {
+			return &all[i]
+		}
+	}
+	return nil
+}

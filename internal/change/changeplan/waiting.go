@@ -83,10 +83,7 @@ func isAlarm(d *plan.Definition, h plan.Holder) bool {
 
 // firstHolder returns the holder of a state, or nil. For an updater with both clocks it is that of event time.
 func firstHolder(d *plan.Definition, state string) *plan.Holder {
-	if at := slices.IndexFunc(d.Holders, func(h plan.Holder) bool { return h.State == state }); at >= 0 {
-		return &d.Holders[at]
-	}
-	return nil
+	return lists.Find(d.Holders, func(h plan.Holder) bool { return h.State == state })
 }
 
 // isNewHandler reports whether a holder adds no timers to those that a kept updater has had.

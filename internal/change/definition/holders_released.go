@@ -3,6 +3,7 @@ package definition
 import (
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/lists"
 	"github.com/tridentd/tridentd/internal/change/plandiff"
 	"github.com/tridentd/tridentd/internal/change/plantext"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -30,10 +31,7 @@ func (c *Change) StoredHolders(now []plan.Holder, r *plandiff.Resolution) []plan
 				h.Timing = "unknown"
 				h.IsUntimed = c.Was.Companion(h.State, plan.RoleOpen) != nil // it may have had count windows
 			}
-			h.Clocks = slices.Clone(h.Clocks)
-			for i, source := range h.Clocks {
-				h.Clocks[i] = r.OldSource(source)
-			}
+			h.Clocks = lists.Map(h.Clocks, r.OldSource)
 			if len(c.Was.SourcesOf(was.Paths)) != len(c.Is.SourcesOf(c.Is.State(name).Paths)) {
 				h.Clocks = c.Was.SourcesOf(was.Paths)
 			}
@@ -91,14 +89,7 @@ func hasSameLastStep(was, is *plan.StateDefinition) bool {
 		return a != nil && b != nil && a.Size == b.Size && a.Slide == b.Slide && a.Offset == b.Offset && a.Zone == b.Zone &&
 			a.Calendar == b.Calendar
 	}
-	last := func(s *plan.StateDefinition) []string {
-		if len(s.Paths) == 0 {
-			return nil
-		}
-		steps := s.Paths[0].Steps
-		return steps[max(len(steps)-1, 0):]
-	}
-	return slices.Equal(last(was), last(is))
+	return plandiff.LastStep(was) == plandiff.LastStep(is)
 }
 
 // mayHaveHeld reports whether results can wait in a stored state, as far as its schema and its companions show that.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/delay"
+	"github.com/tridentd/tridentd/internal/base/lists"
 	"github.com/tridentd/tridentd/internal/change/fill"
 	"github.com/tridentd/tridentd/internal/change/fillplan"
 	"github.com/tridentd/tridentd/internal/change/plandiff"
@@ -82,10 +83,7 @@ func (f *filling) uncopied(d *plan.Plan) (sources []*plan.Received) {
 
 // alterationOf returns how a table's columns change, or nil.
 func (r *resolution) alterationOf(table string) *plandiff.Alteration {
-	if i := slices.IndexFunc(r.Alterations, func(a plandiff.Alteration) bool { return a.Is.Name == table }); i >= 0 {
-		return &r.Alterations[i]
-	}
-	return nil
+	return lists.Find(r.Alterations, func(a plandiff.Alteration) bool { return a.Is.Name == table })
 }
 
 // readersOf lists the states that are computed from some tables.

@@ -34,7 +34,7 @@ func (r *resolver) editAggregates() (all []Difference) {
 		r.adoptAggregateTypes(name)
 		r.editSinksOf(&e)
 		if e.keepsArguments(k.rewrite.Origins) {
-			r.replaceStep(e.was.Paths, lastStep(is))
+			r.replaceStep(e.was.Paths, LastStep(is))
 		}
 	}
 	return all
@@ -123,7 +123,7 @@ func hasComputedKey(sink, producer *plan.StateDefinition) bool {
 
 // isStateful reports whether a step of the new pipeline has a state.
 func (r *resolver) isStateful(step string) bool {
-	return slices.ContainsFunc(r.is.States, func(s plan.StateDefinition) bool { return lastStep(&s) == step })
+	return slices.ContainsFunc(r.is.States, func(s plan.StateDefinition) bool { return LastStep(&s) == step })
 }
 
 // leadingOrigins matches two lists of columns by name, without the columns with which both end.
@@ -169,7 +169,8 @@ type aggregatesEdit struct {
 	before, after plantext.Aggregate
 }
 
-func lastStep(s *plan.StateDefinition) string {
+// LastStep returns the step that writes a state, or "" if its definition has none.
+func LastStep(s *plan.StateDefinition) string {
 	if len(s.Paths) == 0 || len(s.Paths[0].Steps) == 0 {
 		return ""
 	}
@@ -178,7 +179,7 @@ func lastStep(s *plan.StateDefinition) string {
 }
 
 func aggregateStep(s *plan.StateDefinition) plantext.Aggregate {
-	return plantext.ParseAggregate(lastStep(s), s.Schema.Values)
+	return plantext.ParseAggregate(LastStep(s), s.Schema.Values)
 }
 
 // origins matches the aggregates. It returns nil if one keeps its function, but cannot keep its values, or if none stays.
@@ -232,7 +233,7 @@ func (e *aggregatesEdit) keepsArguments(origins []plan.ColumnOrigin) bool {
 			return false
 		}
 	}
-	return lastStep(&e.was) != "" && e.before.Options == e.after.Options
+	return LastStep(&e.was) != "" && e.before.Options == e.after.Options
 }
 
 func (e *aggregatesEdit) difference(origins []plan.ColumnOrigin) Difference {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/lists"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -46,10 +47,7 @@ func (r *resolver) mayLackRows(was, is *plan.QuerySink) bool {
 
 // sinkWith returns the sink whose rows a state holds, or nil.
 func sinkWith(d *plan.Definition, name string) *plan.QuerySink {
-	if i := slices.IndexFunc(d.Sinks, func(s plan.QuerySink) bool { return s.State == name }); i >= 0 {
-		return &d.Sinks[i]
-	}
-	return nil
+	return lists.Find(d.Sinks, func(s plan.QuerySink) bool { return s.State == name })
 }
 
 // ShortNames replaces the names of the states of sinks by those of the sinks, which decisions may use instead.

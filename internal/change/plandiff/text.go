@@ -27,17 +27,11 @@ func part(all []plan.Part, name string) *plan.Part {
 	if found {
 		return &all[at]
 	}
-	if i := slices.IndexFunc(all, func(p plan.Part) bool { return p.Name == name }); i >= 0 { // a source that returns is appended
-		return &all[i]
-	}
-	return nil
+	return lists.Find(all, func(p plan.Part) bool { return p.Name == name }) // a source that returns is appended
 }
 
 func flow(all []plan.Flow, name string) *plan.Flow {
-	if i := slices.IndexFunc(all, func(f plan.Flow) bool { return f.Name == name }); i >= 0 {
-		return &all[i]
-	}
-	return nil
+	return lists.Find(all, func(f plan.Flow) bool { return f.Name == name })
 }
 
 func setting(p *plan.Part, name string) plan.Setting {
