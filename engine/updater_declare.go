@@ -7,6 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/probe"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/change/plantext"
 	"github.com/tridentd/tridentd/internal/op/updater"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
@@ -171,10 +172,10 @@ func (d *updaterDef) step() string {
 		step += " and window " + w.Shape.String()
 	}
 	if d.handles(plan.ClockEvent) {
-		step += ", timers in event time"
+		step += plantext.EventTimersMark
 	}
 	if d.handles(plan.ClockBatch) {
-		step += ", timers in batch time"
+		step += plantext.BatchTimersMark
 	}
 	if d.order == timeOrder {
 		step += ", in time order"

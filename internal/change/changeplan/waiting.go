@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/change/fillplan"
 	"github.com/tridentd/tridentd/internal/change/plandiff"
+	"github.com/tridentd/tridentd/internal/change/plantext"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -40,7 +41,7 @@ func (a *assessor) assessWaiting() {
 			continue
 		}
 		if a.Is.Companion(name, plan.RoleTimers) != nil {
-			a.assessClock(name)
+			a.assessHandlers(name)
 		}
 		fed := func(h plan.Holder) bool { return slices.Contains(h.States, old) }
 		feeds := func(h plan.Holder) bool { return slices.Contains(h.States, name) }
@@ -92,21 +93,32 @@ func (a *assessor) isNewHandler(h plan.Holder) bool {
 	return isKeptUpdater && (isAlarm(a.Is, h) || firstHolder(a.Was, a.Resolution.OldName(h.State)) == nil)
 }
 
-// assessClock finds the pending timers that a kept updater would fire on another clock, because they do not record theirs.
-func (a *assessor) assessClock(name string) {
+// assessHandlers finds the pending timers that a kept updater would drop or fire on another clock. Timers do not record
+// their clock, and windows or time order keep the updater on the watermark even without a handler.
+func (a *assessor) assessHandlers(name string) {
 	was, is := firstHolder(a.Was, a.Resolution.OldName(name)), firstHolder(a.Is, name)
-	if was == nil || is == nil || was.Timing == is.Timing {
+	if was == nil || is == nil {
+		return
+	}
+	hadEvent, hadBatch := plantext.TimerHandlers(plandiff.LastStep(a.Was.State(was.State)))
+	hasEvent, _ := plantext.TimerHandlers(plandiff.LastStep(a.Is.State(name)))
+	hadAlarm := a.Was.Companion(was.State, plan.RoleAlarm) != nil
+	var effect string
+	switch followsWatermark := len(is.Clocks) > 0; {
+	case hadEvent && !hasEvent && followsWatermark:
+		effect = "in event time would never fire"
+	case hadEvent && !hasEvent:
+		effect = "in event time would follow batch time"
+		if hadAlarm {
+			effect += ", and those in batch time would be cancelled"
+		}
+	case hadBatch && !hadAlarm && followsWatermark:
+		effect = "in batch time would follow event time"
+	default:
 		return
 	}
 	if _, waits := a.Facts.Waiting(*was); !waits {
 		return
-	}
-	effect := "in batch time would follow event time"
-	if len(is.Clocks) == 0 {
-		effect = "in event time would follow batch time"
-	}
-	if a.Was.Companion(was.State, plan.RoleAlarm) != nil {
-		effect += ", and those in batch time would be cancelled"
 	}
 	text := fmt.Sprintf("may get wrong results, because the timers that %s has set %s", a.describe(a.Is, name), effect)
 	for _, recipient := range a.recipientsOf(name) {

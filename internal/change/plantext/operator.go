@@ -46,3 +46,14 @@ func LastWindow(steps []string) string {
 	}
 	return ""
 }
+
+// The step of an updater has these marks for its timer handlers.
+const (
+	EventTimersMark = ", timers in event time"
+	BatchTimersMark = ", timers in batch time"
+)
+
+// TimerHandlers reports for which clocks the step of an updater has a handler.
+func TimerHandlers(step string) (event, batch bool) {
+	return strings.Contains(step, EventTimersMark), strings.Contains(step, BatchTimersMark)
+}
