@@ -124,7 +124,7 @@ func (a *assessor) assessProducers(was, is *plan.StateDefinition) {
 		isOther := func(source string) bool { return !slices.Contains(a.Is.SourcesOf(producer.Paths), a.newSource(source)) }
 		if streams := slices.DeleteFunc(a.streamsOf(was), isOther); !a.hasInput(streams) {
 			a.loseValues(s, fmt.Sprintf("would lose anything that it has counted from %s while %s was not running",
-				phrase.And(streams), a.subjectOf(producer.Schema.Name)))
+				phrase.And(streams), a.describe(a.Is, producer.Schema.Name)))
 			return
 		}
 	}

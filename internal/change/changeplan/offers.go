@@ -77,7 +77,7 @@ func (o Offer) action(s phrase.Speller) string {
 
 // summary says in a line what an offer loses.
 func (o Offer) summary() string {
-	clauses := lossLines(o.Losses, "", maxNamesShown)
+	clauses := o.lossLines(o.Losses, "", maxNamesShown)
 	if clauses == nil {
 		clauses = []string{"nothing is lost"}
 	}

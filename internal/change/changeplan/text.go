@@ -70,9 +70,7 @@ func list(subjects []Subject, limit int) string {
 
 // known returns those of some subjects that the user has named, or all if there is none.
 func (p *Plan) known(subjects []Subject) []Subject {
-	named := slices.DeleteFunc(slices.Clone(subjects), func(s Subject) bool {
-		return s.Kind == plandiff.State && !p.roles.Is(s.Name, plan.RoleNamed)
-	})
+	named := lists.Filter(subjects, func(s Subject) bool { return s.Kind != plandiff.State || p.roles.Is(s.Name, plan.RoleNamed) })
 	if len(named) == 0 {
 		return subjects
 	}
@@ -81,12 +79,12 @@ func (p *Plan) known(subjects []Subject) []Subject {
 
 func (p *Plan) lines(all statements, limit int) []string {
 	return lists.Map(all, func(s statement) string {
-		return list(lists.Map(p.known(s.subjects), p.inStream), limit) + ": " + s.text
+		return list(lists.Map(p.known(s.subjects), p.InStream), limit) + ": " + s.text
 	})
 }
 
-// inStream describes the state of a join or of another step by its stream. It leaves any other subject as it is.
-func (p *Plan) inStream(s Subject) Subject {
+// InStream describes the state of a join or of another step by its stream. It leaves any other subject as it is.
+func (p *Plan) InStream(s Subject) Subject {
 	kinds := map[plan.Role]string{plan.RoleJoin: "a join in stream", plan.RoleStep: "a step in stream"}
 	if id := p.roles[s.Name]; s.Kind == plandiff.State && kinds[id.Role] != "" {
 		return Subject{kinds[id.Role], id.Owner}
@@ -94,10 +92,10 @@ func (p *Plan) inStream(s Subject) Subject {
 	return s
 }
 
-func lossLines(losses []Loss, lead string, limit int) (lines []string) {
+func (p *Plan) lossLines(losses []Loss, lead string, limit int) (lines []string) {
 	var all statements
 	for _, l := range losses {
-		all.add(l.Subject, "", l.Text)
+		all.add(p.InStream(l.Subject), "", l.Text)
 	}
 	for _, s := range all {
 		lines = append(lines, lead+list(s.subjects, limit)+" "+s.text)
@@ -110,7 +108,7 @@ const Incompatible = "the pipeline has changed, and its stored state is incompat
 
 // Obstacle returns the open differences or else the undecided losses as an error, or nil if there are none.
 func (p *Plan) Obstacle() error {
-	heading, lines := "the change would lose results:", lossLines(p.Undecided(), "", maxNamesShown)
+	heading, lines := "the change would lose results:", p.lossLines(p.Undecided(), "", maxNamesShown)
 	switch {
 	case len(p.open) > 0:
 		heading, lines = Incompatible, p.lines(p.open, maxNamesShown)
@@ -147,7 +145,7 @@ func (p *Plan) consequences(limit int) []string {
 	if len(p.Losses) == 0 {
 		return append(lines, "nothing is lost")
 	}
-	return append(lines, lossLines(p.Losses, "loss: ", limit)...)
+	return append(lines, p.lossLines(p.Losses, "loss: ", limit)...)
 }
 
 // DescribeSink adds what becomes of the output of a sink.

@@ -224,7 +224,7 @@ func (a *assessor) describe(d *plan.Definition, name string) string {
 	case d.Roles.Is(name, plan.RoleJoin):
 		return "the join of " + inputs
 	case !d.Roles.IsOperator(name):
-		return a.subjectOf(name).String()
+		return a.plan.InStream(a.subjectOf(name)).String()
 	case d == a.Was:
 		return "its previous query of " + inputs
 	}

@@ -48,6 +48,7 @@ func (m *Result) Notices() (texts []string) {
 	if m.Plan != nil && m.refusal == nil {
 		for _, l := range m.Plan.Losses {
 			if !l.IsIntended() {
+				l.Subject = m.Plan.InStream(l.Subject)
 				texts = append(texts, l.String())
 			}
 		}

@@ -434,3 +434,26 @@ func TestARefillKeepsExpiredWindowsWhenASourceIsAdded(t *testing.T) {
 	p.run()
 	p.expect("the table", p.stored("SELECT total FROM hours"), "1", "14")
 }
+
+func TestALossSpeaksOfAStepAndNotOfItsState(t *testing.T) {
+	t.Parallel()
+	const streams = "  counted: {from: orders, steps: [{dedup: {by: [id]}}]}\nsinks:\n  out: {from: counted, file: {dir: out}, encode: json}\n"
+	p := withTwoOrders(t, streams)
+	p.expire("orders")
+	p.send("orders", order("cy", 4, "01", "09:10"))
+	p.edit("by: [id]", "by: [id, customer]")
+	for _, output := range []string{
+		p.start(exitStopped),
+		p.exits(exitRefused, "migrate", "--dry-run", "--rebuild", "counted.dedup"),
+		p.exits(0, "migrate", "--start-empty", "counted.dedup"),
+	} {
+		p.says(output, "loss: each of a step in stream counted and sink out ",
+			"sink out may get duplicates of earlier rows, because a step in stream counted lacks earlier input")
+		for line := range strings.Lines(output) {
+			isChange := strings.HasPrefix(line, "filled") // the table of changes has the names that flags take
+			if !isChange && strings.Contains(line, "state counted.dedup") {
+				t.Errorf("the line %q names an internal state", line)
+			}
+		}
+	}
+}
