@@ -99,15 +99,20 @@ func (t storedTexts) Convert(row []value.Value) {
 }
 
 // Parse implements query.Texts. A time without an offset is in the pipeline's zone. An array may also be JSON.
-func (t storedTexts) Parse(column int, text string) (v value.Value, err error) {
+func (t storedTexts) Parse(column int, text string) (value.Value, error) {
+	return t.parseWith(t.codec, column, text)
+}
+
+// parseWith is Parse in the zone of a codec.
+func (t storedTexts) parseWith(codec pgvalue.Codec, column int, text string) (v value.Value, err error) {
 	typ := t.types[column]
 	if typ.Kind != sqlfunc.Char.Kind { // a char is stored with its padding, but nothing may be rounded or cut to fit
 		typ = typ.Plain()
 	}
 	if list, notJSON := query.FromJSON("list", []byte(text)); typ.Array && notJSON == nil && !list.IsNull() {
-		v, err = sqlfunc.InputValue(list, typ)
+		v, err = arrayOf(codec, list, typ)
 	} else {
-		v, err = t.codec.Parse(text, typ)
+		v, err = codec.Parse(text, typ)
 	}
 	// A view stores a date and a bytea as text, but a table does not.
 	if stored := storedType(t.columns[column]).Kind; err != nil || stored == vec.Time || stored == vec.Bytes {
@@ -116,10 +121,23 @@ func (t storedTexts) Parse(column int, text string) (v value.Value, err error) {
 	return sqlfunc.OutputValue(v, typ), nil
 }
 
+// arrayOf converts a list of JSON to an array. A time without an offset is in the codec's zone.
+func arrayOf(codec pgvalue.Codec, list value.Value, typ sqlfunc.Type) (_ value.Value, err error) {
+	elements := slices.Clone(list.List())
+	for i, e := range elements {
+		if e.Kind() == value.String && typ.Elem().Is(sqlfunc.Timestamptz) {
+			if elements[i], err = codec.Parse(e.Str(), typ.Elem()); err != nil {
+				return value.Value{}, err
+			}
+		}
+	}
+	return sqlfunc.InputValue(value.ListOf(elements), typ)
+}
+
 // WithOffset implements query.Texts.
 func (t storedTexts) WithOffset(column int, text string) string {
 	in := func(zone *time.Location) []byte {
-		v, err := pgvalue.Codec{Zone: zone}.Parse(text, t.types[column])
+		v, err := t.parseWith(pgvalue.Codec{Zone: zone}, column, text)
 		if err != nil {
 			return nil
 		}

@@ -121,3 +121,13 @@ func TestDeletingNeedsTheOffsetOfATime(t *testing.T) {
 		t.Errorf("a day without an offset: %v", err)
 	}
 }
+
+func TestAListWithoutOffsetsIsNoListOfTimes(t *testing.T) {
+	table := &Table{Schema: state.Schema{Name: "s", Key: []state.Column{{Name: "times", Type: "list"}}}}
+	key := value.AppendKey(nil, value.ListOf([]value.Value{value.TimeOf(0)}))
+	for text, want := range map[string]bool{`["1970-01-01T00:00:00Z"]`: true, `["1970-01-01T00:00:00"]`: false, `["1970-01-01"]`: false} {
+		if keys, err := table.KeysToDelete(t.Context(), []string{text}); err != nil || containsKey(keys, key) != want {
+			t.Errorf("%s: the keys %x, %v; want the list of times among them: %t", text, keys, err, want)
+		}
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/tridentd/tridentd/batch"
@@ -117,4 +118,19 @@ CREATE MATERIALIZED VIEW hours AS SELECT who, at, count(*) AS n FROM t GROUP BY 
 	j = job("Etc/UTC")
 	j.Must(0, "state", "delete", "--yes", "hours", "ann", "2026-01-02 02:00:00")
 	has(j, "ann,,1\nann,2026-01-02T07:00:00Z,1\n")
+}
+
+func TestATimeInAnArrayIsInThePipelinesZone(t *testing.T) {
+	t.Parallel()
+	j := e2e.SQLJob(t, `SET timezone = 'America/New_York';
+CREATE TABLE t (times timestamptz[], n int) WITH (connector = 'file', paths = 't.jsonl', format = 'json');
+CREATE MATERIALIZED VIEW sums AS SELECT times, sum(n) AS n FROM t GROUP BY 1;`)
+	j.Put("t.jsonl", e2e.Lines(`{"times": ["2026-01-02T02:00:00Z"], "n": 2}`, `{"times": ["2026-01-02T07:00:00Z"], "n": 7}`))
+	j.Run(0)
+	for _, key := range []string{`{"2026-01-02 02:00:00"}`, `["2026-01-02 02:00:00"]`, `["2026-01-02T07:00:00Z"]`} {
+		got := output(t, j, "query", "--format", "csv", "sums", key)
+		if strings.Count(got, "\n") != 2 || !strings.HasSuffix(got, ",7\n") {
+			t.Errorf("%s finds\n%swant only the sum 7", key, got)
+		}
+	}
 }
