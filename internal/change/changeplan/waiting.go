@@ -19,9 +19,6 @@ import (
 
 // assessWaiting finds the results that the remaining sinks and the kept states would miss or get twice.
 func (a *assessor) assessWaiting() {
-	if len(a.Was.Holders)+len(a.Is.Holders) == 0 {
-		return
-	}
 	r := a.Resolution
 	for _, name := range a.Is.SinkNames() {
 		isCorrected := r.Resent(name) && !r.FollowsRejoined(a.Is.SinkOperators[name])
@@ -96,15 +93,18 @@ func (a *assessor) isNewHandler(h plan.Holder) bool {
 // assessHandlers finds the pending timers that a kept updater would drop or fire on another clock. Timers do not record
 // their clock, and windows or time order keep the updater on the watermark even without a handler.
 func (a *assessor) assessHandlers(name string) {
-	was, is := firstHolder(a.Was, a.Resolution.OldName(name)), firstHolder(a.Is, name)
-	if was == nil || is == nil {
+	old := a.Resolution.OldName(name)
+	is := firstHolder(a.Is, name)
+	if is == nil && firstHolder(a.Was, old) != nil { // compareHolders finds that loss
 		return
 	}
-	hadEvent, hadBatch := plantext.TimerHandlers(plandiff.LastStep(a.Was.State(was.State)))
+	hadEvent, hadBatch := plantext.TimerHandlers(plandiff.LastStep(a.Was.State(old)))
 	hasEvent, _ := plantext.TimerHandlers(plandiff.LastStep(a.Is.State(name)))
-	hadAlarm := a.Was.Companion(was.State, plan.RoleAlarm) != nil
+	hadAlarm := a.Was.Companion(old, plan.RoleAlarm) != nil
 	var effect string
-	switch followsWatermark := len(is.Clocks) > 0; {
+	switch followsWatermark := is != nil && len(is.Clocks) > 0; {
+	case is == nil && (hadEvent || hadBatch): // the store is of a release that did not record holders
+		effect = "would never fire"
 	case hadEvent && !hasEvent && followsWatermark:
 		effect = "in event time would never fire"
 	case hadEvent && !hasEvent:
@@ -117,7 +117,7 @@ func (a *assessor) assessHandlers(name string) {
 	default:
 		return
 	}
-	if _, waits := a.Facts.Waiting(*was); !waits {
+	if _, waits := a.Facts.Waiting(plan.Holder{State: old}); !waits {
 		return
 	}
 	text := fmt.Sprintf("may get wrong results, because the timers that %s has set %s", a.describe(a.Is, name), effect)

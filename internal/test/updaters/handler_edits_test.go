@@ -1,12 +1,16 @@
 package updaters
 
 import (
+	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/change/definition"
+	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/sink/sinktest"
 	"github.com/tridentd/tridentd/window"
 )
@@ -124,5 +128,44 @@ func TestRemovingAHandlerAfterADrainLosesNothing(t *testing.T) {
 		run(t, handling(kind, "event", "event", out), dir, true)
 		run(t, handling(kind, "", "", out, accepting("edit")), dir, true)
 		expect(t, kind, linesIn(t, out), []string{`"event"`})
+	}
+}
+
+// forgetHolders gives a store the definition of a release that did not record what waits.
+func forgetHolders(t *testing.T, dir string) {
+	t.Helper()
+	db := must(pebblestate.Open(t.Context(), pebblestate.Options{Dir: filepath.Join(dir, "test"), Pipeline: "test"}))
+	stored, _, err := db.Plan(t.Context())
+	d := must(definition.Decode(stored.Definition))
+	d.Holders = nil
+	if err := errors.Join(err, db.SetPlan(t.Context(), definition.PlanFor(stored.Sum, d)), db.Close()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestAnEditOfTheHandlersInAReleasedStore(t *testing.T) {
+	for _, c := range []struct{ kind, was, is, loss string }{
+		{byKey, "event", "", "the timers that state x has set would never fire"},
+		{byKey, "batch", "", "the timers that state x has set would never fire"},
+		{byKey, "batch", "event", "in batch time would follow event time"},
+		{inTimeOrder, "event", "", "in event time would never fire"},
+		{byKey, "event", "event and batch", ""},
+		{byKey, "", "event", ""},
+		{inTimeOrder, "", "event", ""},
+	} {
+		t.Run(fmt.Sprintf("%s, %q to %q", c.kind, c.was, c.is), func(t *testing.T) {
+			dir := t.TempDir()
+			out := new(sinktest.Memory)
+			run(t, handling(c.kind, c.was, c.was, out), dir, false)
+			forgetHolders(t, dir)
+			edited := handling(c.kind, c.is, "", out, accepting("edit"))
+			if c.loss != "" {
+				expectError(t, startError(t, edited, dir), c.loss)
+				edited = handling(c.kind, c.is, "", out, engine.WithMigration(engine.Migration{
+					Name: "edit", Accept: true, AcceptLoss: []string{"x", "out"},
+				}))
+			}
+			run(t, edited, dir, false)
+		})
 	}
 }
