@@ -53,6 +53,8 @@ const showsTotals = (...rows: string[][]) =>
     () => rows,
   );
 
+const legendOf = (chart: string) => page.locator(`[role="img"][aria-label="${chart}"] + .legend > span`);
+
 // The tests share one topic and one page, and run in this order.
 describe("the console with Kafka, in Chromium", () => {
   before(async () => {
@@ -118,13 +120,20 @@ describe("the console with Kafka, in Chromium", () => {
     assert(await page.getByRole("button", { name: "Pause" }).isDisabled());
     await open("states/totals/rows?follow=true");
     await showsTotals(["ann", "6"], ["bob", "7"]);
-    // The standby counts the batches from its first sample on.
+    // The standby counts the batches from its first sample with a txid on.
     await same(
-      async () => (await standby.get<S.History>("history")).samples.length > 0,
+      async () => (await standby.get<S.History>("history")).samples.some((s) => s.txid > 0),
       () => true,
     );
     await order(1, "bob", 1);
     await showsTotals(["ann", "6"], ["bob", "8"]);
+
+    await open("overview");
+    await shows("without the commit");
+    await same(
+      async () => (await legendOf("Batch time by phase").allTextContents()).map((text) => text.replace(/ \d.*/, "")),
+      () => ["plan", "read", "process", "commit –"],
+    );
 
     await open("pipeline/operators");
     await shows("knows only the rates of the sources");
@@ -141,7 +150,9 @@ describe("the console with Kafka, in Chromium", () => {
     );
     await open("overview");
     await page.reload();
-    await same(textOf(stat("Committed txid")), () => "–");
+    for (const label of ["Committed txid", "Throughput", "Batch time"]) await same(textOf(stat(label)), () => "–");
+    await shows("Go heap");
+    assert.equal(await page.locator("figure.chart").count(), 1);
     assert.equal(await page.locator(".topbar .txid").count(), 0);
     await open("pipeline");
     await shows("This standby has no data open");

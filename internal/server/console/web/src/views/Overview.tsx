@@ -1,6 +1,6 @@
 import { useMemo, useState } from "preact/hooks";
 import { live } from "../api/live";
-import type { Sample, Status } from "../api/schema";
+import type { Phases, Sample, Status } from "../api/schema";
 import {
   bytes,
   compact,
@@ -63,7 +63,11 @@ export function HealthNotice({ health: { tone, title, detail, remedy, record, fo
 export function Overview({ status }: ViewProps) {
   const { samples, memoryLimit } = useStore(live);
   const [span, setSpan] = useState<(typeof SPANS)[number][0]>("300");
-  const charts = useMemo(() => <Charts samples={samples.slice(-Number(span))} />, [samples, span]);
+  const seesBatches = !hasNoData(status);
+  const charts = useMemo(
+    () => <Charts samples={samples.slice(-Number(span))} seesBatches={seesBatches} />,
+    [samples, span, seesBatches],
+  );
   return (
     <>
       <Stalls status={status} samples={samples} />
@@ -137,17 +141,39 @@ function Problems({ status }: { status: Status }) {
 }
 
 function Figures({ status, samples, memoryLimit }: { status: Status; samples: Sample[]; memoryLimit: number }) {
+  const memory = samples.at(-1)?.memory_bytes;
+  return (
+    <Stats>
+      {hasNoData(status) ? (
+        ["Committed txid", "Throughput", "Lag", "Batch time", "Watermark delay"].map((label) => (
+          <Stat key={label} label={label} value={NONE} note="see the leader" />
+        ))
+      ) : (
+        <BatchFigures status={status} samples={samples} />
+      )}
+      <Stat
+        label="Memory"
+        value={memory === undefined ? NONE : bytes(memory)}
+        note={memoryLimit > 0 ? `limit ${bytes(memoryLimit)}` : "no limit"}
+      />
+    </Stats>
+  );
+}
+
+function BatchFigures({ status, samples }: { status: Status; samples: Sample[] }) {
   const recent = samples.slice(-RECENT);
   const mean = (of: (sample: Sample) => number) => sum(recent, of) / recent.length || 0;
-  const { lag = null, watermark_delay_seconds: delay = null, memory_bytes: memory } = samples.at(-1) ?? {};
+  const { lag = null, watermark_delay_seconds: delay = null } = samples.at(-1) ?? {};
   const throughput = mean((s) => s.records_per_second);
   const now = epochSeconds(status.started) + status.uptime_seconds;
   const age = status.committed_at ? now - epochSeconds(status.committed_at) : undefined;
+  const batchTime = totalSeconds(status.batch_seconds);
+  const lacksCommit = batchTime > 0 && secondsIn("commit", status.batch_seconds) === null;
   return (
-    <Stats>
+    <>
       <Stat
         label="Committed txid"
-        value={hasNoData(status) ? NONE : status.committed_txid}
+        value={status.committed_txid}
         note={
           age === undefined ? "no commit since the start" : age < 2 ? "just now" : `${duration(Math.round(age))} ago`
         }
@@ -170,21 +196,21 @@ function Figures({ status, samples, memoryLimit }: { status: Status; samples: Sa
       />
       <Stat
         label="Batch time"
-        value={duration(totalSeconds(status.batch_seconds))}
-        note={`${compact(mean((s) => s.batches))} batches/s`}
+        value={batchTime > 0 ? duration(batchTime) : NONE}
+        note={`${lacksCommit ? "without the commit, " : ""}${compact(mean((s) => s.batches))} batches/s`}
       />
       <Stat
         label="Watermark delay"
         value={delay === null ? NONE : duration(delay)}
         note={delay === null ? "no watermark" : "behind the clock"}
       />
-      <Stat
-        label="Memory"
-        value={memory === undefined ? NONE : bytes(memory)}
-        note={memoryLimit > 0 ? `limit ${bytes(memoryLimit)}` : "no limit"}
-      />
-    </Stats>
+    </>
   );
+}
+
+/** The time of a phase, or null if it is unknown. A standby has the times from the ledger, where that of a commit is 0. */
+function secondsIn(phase: keyof Phases, times: Phases | null): number | null {
+  return times === null || (phase === "commit" && times.commit === 0) ? null : times[phase];
 }
 
 /** Groups samples into the points of a chart, by the clock, so that full points do not change. */
@@ -199,7 +225,7 @@ function grouped(samples: Sample[]): Sample[][] {
   return [...groups.values()];
 }
 
-function Charts({ samples }: { samples: Sample[] }) {
+function Charts({ samples, seesBatches }: { samples: Sample[]; seesBatches: boolean }) {
   if (samples.length < 2) {
     return (
       <Card>
@@ -223,9 +249,15 @@ function Charts({ samples }: { samples: Sample[] }) {
     series("read", 1, (s) => s.records_per_second),
     series("rejected", 4, (s) => s.rejected_per_second),
   ];
-  const phases = PHASES.map((phase) => series(phase, phaseColors[phase], (s) => s.batch_seconds?.[phase] ?? null));
+  const phases = PHASES.map((phase) => series(phase, phaseColors[phase], (s) => secondsIn(phase, s.batch_seconds)));
   const delay = series("earliest source", 6, (s) => s.watermark_delay_seconds);
   const memory = [series("process", 5, (s) => s.memory_bytes), series("Go heap", 8, (s) => s.heap_bytes)];
+  const memoryChart = (
+    <Card title="Memory">
+      <Chart {...shared} label="Memory" series={memory} format={bytes} unit="bytes" />
+    </Card>
+  );
+  if (!seesBatches) return memoryChart;
   return (
     <div class="charts">
       <Card title="Throughput" note="records per second">
@@ -248,9 +280,7 @@ function Charts({ samples }: { samples: Sample[] }) {
           <Chart {...shared} label="Watermark delay" series={[delay]} format={duration} unit="seconds" />
         </Card>
       )}
-      <Card title="Memory">
-        <Chart {...shared} label="Memory" series={memory} format={bytes} unit="bytes" />
-      </Card>
+      {memoryChart}
     </div>
   );
 }
@@ -263,7 +293,7 @@ function Process({ status }: { status: Status }) {
         items={{
           Uptime: `${duration(Math.round(status.uptime_seconds))}, since ${dateTime(status.started)} UTC`,
           Role: status.cluster ? (status.role === "leader" ? "master" : "worker") : status.role,
-          Epoch: status.epoch,
+          Epoch: !hasNoData(status) && status.epoch,
           "In flight": status.in_flight.map((b) => `${b.txid} (${b.phase})`).join(", ") || "no batch",
           Ledger: ledger && `${bytes(ledger.bytes)} on disk, from txid ${ledger.first_txid}`,
           "PostgreSQL clients": postgres && `${plural(postgres.sessions.length, "session")} on ${postgres.listen}`,
