@@ -135,7 +135,7 @@ func (k *keyedCall) emitResult() {
 // [UpdateInTimeOrder], one before [Keyed.Time] fires next.
 //
 // The timer is in event time, unless the updater's only handler is [OnTimerByBatch]. An edit of the handlers that would
-// move pending timers to the other clock is refused, unless [Migration] has AcceptLoss or Rebuild for the updater.
+// drop pending timers or change their clock is refused, unless [Migration] has AcceptLoss or Rebuild for the updater.
 //
 // On its own clock, a timer can set only later timers; any other makes its call fail. In one batch, a key fires at most
 // 100,000 timers more than it had after its records. The rest fire when the clock advances or the key gets a record.
