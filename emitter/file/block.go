@@ -22,7 +22,7 @@ type block struct {
 	values  int64    // the total size of the records' values
 	form    identity // how the file is read; without a fingerprint
 
-	// isFollowed says that the file did not end with the block when that was cut.
+	// isFollowed says that at least a part of a further record had been written when the block was cut.
 	isFollowed bool
 
 	before progress // summarizes the part of the file before raw

@@ -1,7 +1,6 @@
 package file
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -364,8 +363,24 @@ func (c *cutter) resize(size int) {
 	c.buf, c.have = buf, buf[:copy(buf, c.have)]
 }
 
-// hasUncutRecord reports whether more than white space and the end of a JSON array has been read and not consumed.
-func (c *cutter) hasUncutRecord() bool { return len(bytes.Trim(c.have, "] \t\r\n")) > 0 }
+// hasUncutRecord reports whether the bytes that have been read and not consumed include a part of a record. White space,
+// blank CSV rows and the punctuation of a JSON array are none.
+func (c *cutter) hasUncutRecord() bool {
+	return slices.ContainsFunc(c.have, func(b byte) bool {
+		isSeparator := c.csv && b == c.form.csv.Sep()
+		isPunctuation := c.form.syntax == jsonArray && (b == '[' || b == ',' || b == ']')
+		return !isSpace(b) && !isSeparator && !isPunctuation
+	})
+}
+
+// findsNextRecord reports whether a record certainly follows the block that has just been cut. If the block has left
+// nothing to show that, and the file can be read further, it fills the buffer for the next block.
+func (c *cutter) findsNextRecord(ctx context.Context, canReadOn bool) bool {
+	if canReadOn && !c.hasUncutRecord() {
+		_ = c.fill(ctx) // the next cut finds the error again
+	}
+	return c.hasUncutRecord()
+}
 
 // cut returns the next records, at least one, or io.EOF if there is none. It returns any other error only after the
 // records before it.
@@ -394,8 +409,8 @@ func (c *cutter) cut(ctx context.Context, end ending) (*block, error) {
 		before := c.pos
 		if c.known {
 			b, err := c.take(now, full)
-			if b != nil {
-				b.isFollowed = !errors.Is(readErr, io.EOF) || c.hasUncutRecord()
+			if b != nil && !c.counts {
+				b.isFollowed = c.findsNextRecord(ctx, readErr == nil)
 			}
 			if b != nil || err != nil {
 				return b, err

@@ -128,7 +128,7 @@ type identity struct {
 	quotes []int64     // ascending starts of the CSV records with an unclosed quote; see cutOpen
 	head   fingerprint // of the first records of a rotated log; zero for other files
 	job    jobFacts
-	more   bool // the file was known to continue after the position
+	more   bool // at least a part of a record was known to follow the position
 }
 
 func (id identity) String() string {

@@ -158,8 +158,19 @@ func (f *partition) plan(from int64, limit emitter.Limit) (batch.Range, bool) {
 	}
 	id := last.identity(n)
 	id.job = f.job
-	id.more = n < f.next || last.isFollowed
+	id.more = f.hasRecordFrom(n)
 	return batch.Range{Partition: f.id, Start: from, End: n, Identity: id.String(), LeaderEpoch: batch.NoEpoch}, true
+}
+
+// hasRecordFrom reports whether the file is known to have a record at offset n or later. f.blocks must not be empty.
+func (f *partition) hasRecordFrom(n int64) bool {
+	isRecord := func(s span) bool { return s.start != s.next }
+	for _, b := range f.blocks[f.at(n):] {
+		if slices.ContainsFunc(b.records[max(n-b.base, 0):], isRecord) {
+			return true
+		}
+	}
+	return f.blocks[len(f.blocks)-1].isFollowed
 }
 
 // held returns the blocks that hold [start, end), or nil if they are not all there.
