@@ -39,6 +39,10 @@ func (s shedder) Gone() []batch.Partition {
 
 func (s shedder) IsFinished(p batch.Position) bool { return s.e.isFinished(p) }
 
+func (s shedder) Lost(unlisted []batch.Position) ([]batch.Position, error) {
+	return s.e.findLost(unlisted)
+}
+
 func (s shedder) Tags(p batch.Position) []string { return s.e.source.tagsOf(p) }
 
 func (s shedder) Forget(archived []batch.Partition) {

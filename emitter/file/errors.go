@@ -126,9 +126,10 @@ func (l location) classify(op string, p batch.Partition, record int64, err error
 		default:
 			err = fmt.Errorf("corrupt after record %d: %w", record-1, err)
 		}
-		return permanent(batch.CodeFileDamaged, err,
-			"replace the file with an intact copy and start again; reading resumes after the committed records; "+
-				"to continue without the rest of the file, move it away, and remove it from the source's paths if they name it")
+		return phrase.NewError(batch.Permanent, batch.CodeFileDamaged, op, err,
+			phrase.Of("replace the file with an intact copy and start again; reading resumes after the committed records; "+
+				"to continue without the rest of the file, move it away, remove it from the source's paths if they name it, "+
+				"and %s", phrase.Set(ignoreLostSetting)))
 	}
 	if _, ok := errors.AsType[*irregular](err); ok {
 		return permanent(batch.CodeConfiguration, err, "name files, a directory that holds only data, or a pattern such as dir/*.csv")

@@ -146,8 +146,9 @@ func (s Source) Rotate(follow bool) Source {
 	return s
 }
 
-// IgnoreLostLines returns a source that continues with a warning if a file disappears while its last line has no end, or
-// if the old file of a rotated log cannot be found. By default that stops the pipeline.
+// IgnoreLostLines returns a source that continues with a warning if a file disappears while its last line has no end, if
+// a start finds that a partly read file is gone, or if the old file of a rotated log cannot be found. By default that stops
+// the pipeline.
 func (s Source) IgnoreLostLines() Source {
 	s.ignoresLostLines = true
 	return s

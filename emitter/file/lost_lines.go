@@ -21,7 +21,7 @@ func (e *Emitter) lostLines(f *partition, cause error, restore phrase.Phrase) er
 	if e.source.ignoresLostLines {
 		advice = phrase.Of("%s; to continue without the missing lines, start again", restore)
 	}
-	return f.located("read", f.id, f.next, phrase.NewError(batch.Permanent, batch.CodeFileMissing, "read", cause, advice))
+	return f.located("read", f.id, max(f.next, f.acked), phrase.NewError(batch.Permanent, batch.CodeFileMissing, "read", cause, advice))
 }
 
 // refuseMissing fails if a log has been rotated while the source was stopped, and its old file is gone. Nothing shows
@@ -41,6 +41,41 @@ func (e *Emitter) refuseMissing(s *search) error {
 		return e.lostLines(g.f, cause, findRotatedFile)
 	}
 	return nil
+}
+
+// findLost implements archive.Source.Lost.
+func (e *Emitter) findLost(unlisted []batch.Position) (lost []batch.Position, refusal error) {
+	lost = slices.DeleteFunc(slices.Clone(unlisted), func(p batch.Position) bool { return !e.hasLostLines(p) })
+	if len(lost) == 0 || e.source.ignoresLostLines {
+		return lost, nil
+	}
+	first := lost[0]
+	cause := fmt.Errorf("the file was deleted or moved after %s, before it was read to its end", phrase.Records(first.Next))
+	restore := phrase.Plain("put the file back")
+	if len(lost) > 1 {
+		cause = fmt.Errorf("%w; %d files are gone with unread records, and the next is %s", cause, len(lost), lost[1].Topic)
+		restore = "put the files back"
+	}
+	f := &partition{id: first.Partition, location: location{name: first.Topic}, acked: first.Next}
+	return lost, e.lostLines(f, cause, restore)
+}
+
+// hasLostLines reports whether an unlisted position proves that its file had unread records, and the file is gone. That
+// is no loss if the source's paths have ceased to cover the file. For a temporary name, see refuseIncomplete.
+func (e *Emitter) hasLostLines(p batch.Position) bool {
+	id, _ := parseIdentity(p.Identity) // restore has checked it
+	if !id.more || !e.source.matches(p.Topic) || temporary(p.Topic) || e.isSuperseded(p.Partition) {
+		return false
+	}
+	_, err := os.Stat(resolve(e.dir, p.Topic)) // if a log exists, refuseMissing has judged its generations
+	return errors.Is(err, os.ErrNotExist)
+}
+
+// isSuperseded reports whether a later generation of a log has been read from, so that this one was given up before.
+func (e *Emitter) isSuperseded(p batch.Partition) bool {
+	return e.rotates() && slices.ContainsFunc(e.unsortedGenerations(), func(g *generation) bool {
+		return g.id.Topic == p.Topic && g.id.Number > p.Number && g.committed
+	})
 }
 
 // refuseUnreadRest stops the run if a generation that no file holds had grown since it was read. pinned is the file that

@@ -92,9 +92,22 @@ func (s *search) missing() (all []*generation) {
 	return all
 }
 
-// findOldDirs looks for the missing generations in other directories, and reports whether it has found a new one.
+// sought returns the missing generations. At a start, it adds those with unread lines whose log has not been created
+// again, because findLost would refuse them.
+func (s *search) sought() []*generation {
+	all := s.missing()
+	for _, g := range s.all {
+		hasUnread := s.when == laterStart && g.f.hadMore && s.home[g] == nil
+		if hasUnread && s.matches(g.id.Topic) && !slices.Contains(all, g) {
+			all = append(all, g)
+		}
+	}
+	return all
+}
+
+// findOldDirs looks for the sought generations in other directories, and reports whether it has found a new one.
 func (e *Emitter) findOldDirs(ctx context.Context, s *search) (isNew bool) {
-	for _, g := range s.missing() {
+	for _, g := range s.sought() {
 		log := g.id.Topic
 		holdsIt := func(dir string) bool {
 			return slices.ContainsFunc(e.rotatedIn(dir, log), func(file found) bool { return s.holds(ctx, file.path, g) })

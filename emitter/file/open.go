@@ -178,6 +178,7 @@ func (e *Emitter) restore(p batch.Position) error {
 	f.from = p.Next
 	f.gone = true
 	f.job = latest.job
+	f.hadMore = saved.more
 	if p.Next > 0 {
 		f.mark = saved.at
 		e.begun[p.Topic] = true

@@ -66,6 +66,7 @@ type partition struct {
 	unseen   error       // why the last poll could not tell whether the file has changed
 	gone     bool        // the file does not exist any more
 	lost     bool        // the content of a rotated log is no longer at path
+	hadMore  bool        // identity.more of the position at which this run began
 	reported bool        // a warning has said that the generation cannot be found
 	found    os.FileInfo // of the file in which the poller found the content of a rotated log
 

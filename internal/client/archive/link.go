@@ -17,6 +17,9 @@ type Source interface {
 	Gone() []batch.Partition
 	// IsFinished reports whether a partition that is not listed has disappeared after all its known records committed.
 	IsFinished(batch.Position) bool
+	// Lost returns those positions of unlisted partitions that have certainly disappeared with unread records. The error
+	// refuses the start, and is nil if there are none or the source accepts such losses.
+	Lost(unlisted []batch.Position) ([]batch.Position, error)
 	// Tags returns Entry.Tags for a position.
 	Tags(batch.Position) []string
 	// Forget lets the emitter drop partitions from its memory, because their positions have been archived.

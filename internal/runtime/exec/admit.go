@@ -37,6 +37,9 @@ func (p *planner) open(ctx context.Context, saved []txstate.SavedPosition) (err 
 		p.sources.add(em)
 	}
 	if !p.cfg.replaying() {
+		if err := p.refuseLost(ctx, saved); err != nil { // before archiveGone, which would hide them
+			return err
+		}
 		p.aligner().beginAligning(saved)
 		if err := p.beginLoading(ctx, saved); err != nil {
 			return err

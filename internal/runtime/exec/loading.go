@@ -124,8 +124,8 @@ func isEndMark(p batch.Partition) bool {
 // names a partition and Next is its end offset.
 const firstEndMark = 2
 
-// endOfLoading names a partition without its source, which may be renamed.
-func endOfLoading(at batch.Partition) string { return fmt.Sprintf("%s-%d", at.Topic, at.Number) }
+// nameInMarker names a partition without its source, which may be renamed.
+func nameInMarker(at batch.Partition) string { return fmt.Sprintf("%s-%d", at.Topic, at.Number) }
 
 // MayBeLoading returns a function that reports whether a range may be a part of a source's first content. saved has the
 // positions of that source alone. Unless it has been loaded, nothing says where that content ends.
@@ -138,7 +138,7 @@ func MayBeLoading(saved []txstate.SavedPosition) func(batch.Range) bool {
 		}
 		isKnown = isKnown || isEndMark(at.Partition) || at.Partition == loadedMark(at.Source)
 	}
-	return func(g batch.Range) bool { return !isKnown || g.Start < ends[endOfLoading(g.Partition)] }
+	return func(g batch.Range) bool { return !isKnown || g.Start < ends[nameInMarker(g.Partition)] }
 }
 
 // firstEnds returns the end offsets that a source had when its loading began. If loading begins now, it stores the
@@ -154,7 +154,7 @@ func (p *planner) firstEnds(ctx context.Context, source string, now map[batch.Pa
 	if len(recorded) > 0 {
 		ends := map[batch.Partition]int64{}
 		for at, end := range now { // order: a map is made
-			if was, ok := recorded[endOfLoading(at)]; ok {
+			if was, ok := recorded[nameInMarker(at)]; ok {
 				ends[at] = min(was, end)
 			}
 		}
@@ -166,7 +166,7 @@ func (p *planner) firstEnds(ctx context.Context, source string, now map[batch.Pa
 	var marks []batch.Position
 	for i, at := range sorting.Sorted(maps.Keys(now), batch.Partition.Compare) {
 		mark := batch.Partition{Source: source, Number: int32(firstEndMark + i)}
-		marks = append(marks, batch.Position{Partition: mark, Next: now[at], Identity: endOfLoading(at), LeaderEpoch: batch.NoEpoch})
+		marks = append(marks, batch.Position{Partition: mark, Next: now[at], Identity: nameInMarker(at), LeaderEpoch: batch.NoEpoch})
 	}
 	return now, p.db().Store().Admit(ctx, marks)
 }
