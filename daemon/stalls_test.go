@@ -35,6 +35,8 @@ func TestTheLogAndEveryWorkerNameAPartitionWithOldRecords(t *testing.T) {
 	const cause = "in/u-0 delivers only old records, which are rejected as late"
 	master.Eventually(func() bool { return strings.Contains(process.Log.String(), cause+": ") })
 	master.Tells(process.Log.String(), "cause=old_records", "correct the event times")
+	master.Tells(process.Log.String(), "rejected 1 row so far")
+	master.Lacks(process.Log.String(), "out of order")
 	master.AwaitWarning(cause)
 	if status := master.Succeeds("status"); strings.Count(status, cause) > 1 {
 		t.Errorf("status repeats the cause:\n%s", status)

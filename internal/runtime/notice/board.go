@@ -29,6 +29,9 @@ type Config struct {
 	Bounded bool
 	// Locate describes the location of a record. It is called once for each cause. The default names partition and offset.
 	Locate func(plan.Origin) string
+	// LateRemedies returns, by source, what replaces the usual remedy for late rows because of a stalled watermark. It
+	// may be nil.
+	LateRemedies func() map[string]string
 }
 
 // Board holds the notices of one run. It implements compute.Notices, and is safe for concurrent use.
@@ -135,6 +138,7 @@ func (b *Board) Close() {
 
 // Report returns the causes of rejected rows, the most frequent first, and the warnings, each in one line.
 func (b *Board) Report() (rejected []Rejections, warnings []string) {
+	b.followStalls()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, c := range b.causes {

@@ -43,6 +43,30 @@ func TestRejectedRowsAreGroupedByCauseAndLoggedOnceAMinute(t *testing.T) {
 	}
 }
 
+func TestLateRowsHaveTheRemedyOfTheStallThatTheyCause(t *testing.T) {
+	now := time.Unix(0, 0)
+	b, log := newBoard(&now)
+	stalls := map[string]string{"in": "correct the producer"}
+	b.cfg.LateRemedies = func() map[string]string { return stalls }
+	logLate := func(source string) string {
+		log.Reset()
+		now = now.Add(logEvery)
+		b.Rejected(plan.Origin{Partition: batch.Partition{Source: source}}, &plan.Rejected{Kind: plan.RejectLate, Step: source}, false)
+		b.Committed()
+		return log.String()
+	}
+	if got := logLate("in"); !strings.Contains(got, "correct the producer") || strings.Contains(got, "lateness") {
+		t.Errorf("during the stall: %s", got)
+	}
+	if got := logLate("other"); !strings.Contains(got, "lateness") {
+		t.Errorf("another source: %s", got)
+	}
+	clear(stalls)
+	if got, _ := b.Report(); !strings.Contains(got[0].Remedy, "lateness") {
+		t.Errorf("after the stall: %+v", got)
+	}
+}
+
 func TestTheNameOfARowIsNoPartOfItsCause(t *testing.T) {
 	b, _ := newBoard(new(time.Time))
 	for _, key := range []string{"a: b", "o'clock", strings.Repeat("k", maxCauseBytes)} {

@@ -47,6 +47,14 @@ type cause struct {
 	Rejections
 	logged   int64 // Count at the last warning
 	loggedAt time.Time
+
+	isPlainlyLate bool   // the rows are late, and have no remedy of their own
+	source        string // of the first row; empty if that came from a stage
+}
+
+// isDue reports whether the cause is new, or has occurred again and has not been logged for the given time.
+func (c *cause) isDue(now time.Time, pause time.Duration) bool {
+	return c.Count > c.logged && (c.logged == 0 || now.Sub(c.loggedAt) >= pause)
 }
 
 // Rejected counts a rejected row. It is called for one row at a time.
@@ -80,6 +88,10 @@ func (b *Board) Rejected(at plan.Origin, r *plan.Rejected, deadLetter bool) {
 		Cause: safetext.EscapeLine(text), Location: safetext.EscapeLine(b.locate(at)),
 		Remedy: b.remedyOf(r),
 	}}
+	c.isPlainlyLate = r.Kind == plan.RejectLate && r.Remedy == ""
+	if at.Offset != batch.NoOffset {
+		c.source = at.Partition.Source
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.byShape[s] = c
@@ -134,14 +146,48 @@ func fingerprint(cause string) string {
 }
 
 // Committed logs the causes that are new, or that have occurred again and have not been logged for a while.
-func (b *Board) Committed() { b.logRejected(logEvery) }
+func (b *Board) Committed() {
+	now := b.cfg.Now()
+	if b.hasCause(func(c *cause) bool { return c.isDue(now, logEvery) }) {
+		b.followStalls()
+		b.logRejected(logEvery)
+	}
+}
+
+func (b *Board) hasCause(matches func(*cause) bool) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.ContainsFunc(b.causes, matches)
+}
+
+// followStalls gives late rows the remedy of the stall that they cause, while it lasts. A longer lateness would not help.
+func (b *Board) followStalls() {
+	if b.cfg.LateRemedies == nil || !b.hasCause(func(c *cause) bool { return c.isPlainlyLate }) {
+		return
+	}
+	remedies := b.cfg.LateRemedies()
+	p := b.plan.Load()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, c := range b.causes {
+		if !c.isPlainlyLate {
+			continue
+		}
+		c.Remedy = remedy.Late.Spell(p.Speller())
+		for _, s := range p.Sources {
+			if advice, isStalled := remedies[s.ID]; isStalled && (c.source == s.ID || c.source == "") {
+				c.Remedy = advice
+			}
+		}
+	}
+}
 
 func (b *Board) logRejected(pause time.Duration) {
 	var due []Rejections
 	now := b.cfg.Now()
 	b.mu.Lock()
 	for _, c := range b.causes {
-		if c.Count > c.logged && (c.logged == 0 || now.Sub(c.loggedAt) >= pause) {
+		if c.isDue(now, pause) {
 			c.logged, c.loggedAt = c.Count, now
 			due = append(due, c.Rejections)
 		}

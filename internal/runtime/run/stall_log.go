@@ -56,3 +56,23 @@ func (l *stallLog) look(log hclog.Logger, sources []watermark.SourceTime, now ti
 	l.previous = found
 	l.looked = now
 }
+
+// lateRemedies implements notice.Config.LateRemedies. A bounded run reports no stalls.
+func (s *Supervisor) lateRemedies() map[string]string {
+	c := s.health.get()
+	t := c.term.get()
+	if c.ended || t.runner == nil || s.cfg.UntilCaughtUp {
+		return nil
+	}
+	remedies := map[string]string{}
+	for _, source := range t.exec.EventTimes(s.Paused(), false).Sources {
+		switch stall := source.Stall; {
+		case stall == nil:
+		case stall.Cause == watermark.OldRecords:
+			remedies[source.Source] = stall.Remedy
+		case stall.Cause == watermark.Paused: // it hides whether the records are old
+			remedies[source.Source] = ""
+		}
+	}
+	return remedies
+}

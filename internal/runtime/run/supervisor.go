@@ -80,6 +80,7 @@ func newSupervisor(cfg Config) *Supervisor {
 	s.health = newHealth(role)
 	s.notices = notice.New(notice.Config{
 		Plan: cfg.Plan, Logger: s.log, Now: time.Now, Bounded: cfg.UntilCaughtUp, Locate: s.locate,
+		LateRemedies: s.lateRemedies,
 	})
 	s.store = newStore(&s.cfg, s.log)
 	s.trimmer = &trimmer{plan: func() *plan.Plan { return s.Plan() }, input: s.heldInput, store: s.store, log: s.log}
