@@ -19,7 +19,8 @@ func TestAPositionSaysWhetherARecordFollows(t *testing.T) {
 	spaces := func(io.ReaderAt, int64) ([]string, func() ([]byte, error), error) {
 		n := 0
 		return []string{"schema"}, func() ([]byte, error) {
-			if n++; n > records {
+			n++
+			if n > records {
 				return nil, io.EOF
 			}
 			return []byte("    "), nil
