@@ -237,3 +237,26 @@ func TestTheRestOfADamagedFileCanBeGivenUp(t *testing.T) {
 	j.Run(0)
 	j.Holds("total", "1,1")
 }
+
+func TestAReplicaStopsForALostFileUntilAnyReplicaAcceptsThat(t *testing.T) {
+	j := e2e.NewJob(t, e2e.FakeBrokers(t), `pipeline: shop
+connections: {kafka: {brokers: BROKERS}}
+ledger: {kafka: {lease: 60s}}
+batch: {max_records: 1}
+sources:
+  orders: {file: {paths: ["*.jsonl"]}, decode: json, types: {id: int}}
+streams:
+  total: {from: orders, steps: [{aggregate: {n: count(), ids: sum(id)}}]}
+`)
+	deletePartlyRead(j, "a.jsonl", 1)
+	standby := j.Replica()
+	standby.HaltsWith(batch.CodeFileMissing, "--standby").Says("a.jsonl", "ignore_lost_lines: true")
+
+	const accepting = `"], ignore_lost_lines: true}`
+	j.Replace(`.jsonl"]}`, ".jsonl"+accepting)
+	j.Run(0)
+	j.Replace(accepting, `"]}`)
+	j.Put("b.jsonl", orders(2))
+	standby.Run(0, "--standby")
+	standby.Holds("total", "2,3")
+}
