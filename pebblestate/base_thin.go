@@ -14,19 +14,52 @@ const (
 	minMiddleBytes = 256 << 20
 )
 
-// ThinBases removes the older ones of the middle bases, as far as these exceed their limits. The oldest base stays, so that
-// the history of a state reaches across any number of changes that leave it alone.
-func ThinBases(db *DB) error { return db.thinBases(minMiddleBytes) }
+// newestBases is the number of the newest bases, which always stay.
+const newestBases = 2
 
-func (db *DB) thinBases(minBytes int64) error {
-	const newest = 2
+// ThinBases removes middle bases: first those that findSpare returns, and then the older ones as far as they exceed
+// their limits. The oldest base stays, so that the history of a state reaches across any number of changes that leave
+// it alone.
+func ThinBases(db *DB, findSpare func([]Base) ([]batch.Txid, error)) error {
 	bases, err := db.Bases()
-	if err != nil || len(bases) <= newest+1 {
+	if err != nil || len(bases) <= newestBases+1 {
 		return err
 	}
-	middle := bases[1 : len(bases)-newest]
+	spare, err := findSpare(bases)
+	if err != nil {
+		return err
+	}
+	if err := db.removeSpareBases(bases, spare); err != nil {
+		return err
+	}
+	return db.limitBases(minMiddleBytes)
+}
+
+// removeSpareBases keeps a spare base only if its neighbours are more than half of all txids apart. Such a base takes the
+// place of the oldest one when the ledger is trimmed.
+func (db *DB) removeSpareBases(bases []Base, spare []batch.Txid) error {
+	previous := bases[0].Txid
+	maxGap := (bases[len(bases)-1].Txid - previous) / 2
+	unwanted := map[batch.Txid]bool{}
+	for i := 1; i < len(bases)-newestBases; i++ {
+		txid := bases[i].Txid
+		if slices.Contains(spare, txid) && bases[i+1].Txid-previous <= maxGap {
+			unwanted[txid] = true
+		} else {
+			previous = txid
+		}
+	}
+	return db.removeBases(func(txid batch.Txid) bool { return unwanted[txid] })
+}
+
+func (db *DB) limitBases(minBytes int64) error {
+	bases, err := db.Bases()
+	if err != nil || len(bases) <= newestBases+1 {
+		return err
+	}
+	middle := bases[1 : len(bases)-newestBases]
 	counted := map[string]bool{}
-	for _, b := range slices.Concat(bases[:1], bases[len(bases)-newest:]) {
+	for _, b := range slices.Concat(bases[:1], bases[len(bases)-newestBases:]) {
 		if _, err := db.addedBytes(b.Txid, counted); err != nil {
 			return err
 		}

@@ -23,7 +23,7 @@ func (db *DB) baseCopy(ctx context.Context) {
 		err = db.RemoveBases(first)
 	}
 	if err == nil {
-		err = ThinBases(db)
+		err = db.limitBases(minMiddleBytes)
 	}
 	if err != nil && ctx.Err() == nil {
 		db.opts.Logger.Warn("a base snapshot could not be created, so a replay in this directory may have no beginning",

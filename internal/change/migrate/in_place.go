@@ -17,6 +17,7 @@ import (
 	"github.com/tridentd/tridentd/internal/change/plandiff"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/internal/upgrade/convert"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -209,10 +210,10 @@ func makeBase(ctx context.Context, db *pebblestate.DB) error {
 	return nil
 }
 
-// removeOldBases calls pebblestate.ThinBases. The time that it takes grows with the number of files that only the
+// removeOldBases calls replay.ThinBases. The time that it takes grows with the number of files that only the
 // removed snapshots use.
 func (m *migration) removeOldBases() {
-	if err := pebblestate.ThinBases(m.db); err != nil {
+	if err := replay.ThinBases(context.Background(), m.Plan, m.db); err != nil {
 		m.warnf("earlier base snapshots cannot be removed: %v", err)
 	}
 }

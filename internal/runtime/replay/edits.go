@@ -25,6 +25,8 @@ type Edits struct {
 	is    plan.Definition
 	parts map[string]bool // see plan.Relation.Parts
 	list  []edit          // oldest first
+
+	upgradedAt batch.Txid // see plan.Definition.UpgradedAt
 }
 
 // edit is a migration, the batches of another version of the pipeline, or both in that order.
@@ -76,6 +78,8 @@ func (r *run) readEdits(ctx context.Context, after, to batch.Txid) (*Edits, erro
 		return nil, err
 	}
 	x := &Edits{IsCurrent: stored.Sum == r.sum, plan: r.plan, is: definition.Of(r.plan), parts: map[string]bool{}}
+	latest, _ := r.definition(ctx, stored.Sum)
+	x.upgradedAt = latest.UpgradedAt
 	for _, parts := range x.is.Parts { // order: a set
 		for _, name := range parts {
 			x.parts[name] = true
@@ -84,14 +88,18 @@ func (r *run) readEdits(ctx context.Context, after, to batch.Txid) (*Edits, erro
 	if after >= to {
 		return x, nil
 	}
-	latest, _ := r.definition(ctx, stored.Sum)
+	return x, r.addEdits(ctx, x, after+1, to)
+}
+
+// addEdits appends the changes that a range of entries shows.
+func (r *run) addEdits(ctx context.Context, x *Edits, from, to batch.Txid) error {
 	var open *edit // the entries of another version that precede e
-	for e, err := range r.o.Store.Store().Entries(ctx, after+1, to) {
+	for e, err := range r.o.Store.Store().Entries(ctx, from, to) {
 		if err != nil {
-			return nil, err
+			return err
 		}
 		switch {
-		case e.Txid <= latest.UpgradedAt:
+		case e.Txid <= x.upgradedAt:
 			x.list = []edit{{last: e.Txid, ofAll: wasUpgraded}}
 			continue
 		case len(e.Migrated) > 0:
@@ -109,7 +117,7 @@ func (r *run) readEdits(ctx context.Context, after, to batch.Txid) (*Edits, erro
 			open = r.addVersion(ctx, x, &e)
 		}
 	}
-	return x, nil
+	return nil
 }
 
 // add appends an empty edit. The result is valid until the next call.

@@ -16,6 +16,7 @@ import (
 	"github.com/tridentd/tridentd/internal/change/definition"
 	"github.com/tridentd/tridentd/internal/change/migrate"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/savepoint"
@@ -218,6 +219,9 @@ func (c *comparison) withCopy(ctx context.Context, db *pebblestate.DB) error {
 	}
 	c.s.health.update(func(now *condition) { now.unmigrated = migrates })
 	c.passed()
+	if err := replay.ThinBases(ctx, c.s.cfg.Plan, db); err != nil && ctx.Err() == nil {
+		c.s.log.Warn(c.s.cfg.waiter()+": earlier base snapshots cannot be removed", "error", err)
+	}
 	return nil
 }
 

@@ -3,6 +3,7 @@ package edits
 import (
 	"fmt"
 	"net/http"
+	"os"
 	"path/filepath"
 	"testing"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/server"
 	"github.com/tridentd/tridentd/internal/test/e2e"
+	"github.com/tridentd/tridentd/pebblestate"
 )
 
 // sales has run three batches. Each has read one order of the shop a, from a file of its own.
@@ -107,6 +109,39 @@ func TestChangesThatAreKeptFromNowOnNeedNoEarlierInput(t *testing.T) {
 	j.Removes(filepath.Join(j.Dir, "orders1.jsonl"))
 	j.Tells(j.Succeeds("diff", "revenue", "4", "5", "--format", "csv"), "changed,a,10,15")
 	j.Tells(j.Succeeds("explain", "revenue", "a", "--from", "4"), "2 changes in txids 4 to 5 (kept changes)")
+}
+
+// replaceViews adds views of which each replaces the one before, and returns the number of base snapshots afterwards.
+func replaceViews(t *testing.T, j *e2e.Job) (bases int) {
+	t.Helper()
+	const view = "CREATE MATERIALIZED VIEW trial%d AS SELECT count(*) AS n FROM revenue WHERE total > %[1]d;"
+	j.Add(fmt.Sprintf(view, 0))
+	for n := range 8 {
+		j.Replace(fmt.Sprintf(view, n), fmt.Sprintf(view, n+1))
+		sell(j, 10+n)
+	}
+	found, err := os.ReadDir(filepath.Join(j.Store(), pebblestate.BasesDir))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return len(found)
+}
+
+func TestOnlySnapshotsAtWhichAHistoryBeginsAreKept(t *testing.T) {
+	j := sales(t, "")
+	j.Add("CREATE MATERIALIZED VIEW oldest AS SELECT count(*) AS n FROM revenue;")
+	sell(j, 4)
+	addSmall(j)
+	sell(j, 5)
+	j.Add("SET ledger.changes = 'keep';")
+	sell(j, 6)
+	// These are the oldest, those of small and of the kept changes, one that bridges the ledger, and the newest two.
+	if bases := replaceViews(t, j); bases != 6 {
+		t.Errorf("%d base snapshots are left", bases)
+	}
+	j.Tells(j.Succeeds("explain", "small", "a"), "begins at txid 6, where it was added", "2 changes")
+	j.Removes(filepath.Join(j.Dir, "orders5.jsonl"), filepath.Join(j.Dir, "orders6.jsonl"))
+	j.Tells(j.Succeeds("diff", "revenue", "7", "8", "--format", "csv"), "changed,a,15,21")
 }
 
 func TestAViewThatHasFailedDoesNotBecomeReadableInThePast(t *testing.T) {
