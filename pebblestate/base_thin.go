@@ -29,27 +29,13 @@ func ThinBases(db *DB, findSpare func([]Base) ([]batch.Txid, error)) error {
 	if err != nil {
 		return err
 	}
-	if err := db.removeSpareBases(bases, spare); err != nil {
+	oldest := bases[0].Txid
+	newest := bases[len(bases)-newestBases].Txid
+	err = db.removeBases(func(txid batch.Txid) bool { return oldest < txid && txid < newest && slices.Contains(spare, txid) })
+	if err != nil {
 		return err
 	}
 	return db.limitBases(minMiddleBytes)
-}
-
-// removeSpareBases keeps a spare base only if its neighbours are more than half of all txids apart. Such a base takes the
-// place of the oldest one when the ledger is trimmed.
-func (db *DB) removeSpareBases(bases []Base, spare []batch.Txid) error {
-	previous := bases[0].Txid
-	maxGap := (bases[len(bases)-1].Txid - previous) / 2
-	unwanted := map[batch.Txid]bool{}
-	for i := 1; i < len(bases)-newestBases; i++ {
-		txid := bases[i].Txid
-		if slices.Contains(spare, txid) && bases[i+1].Txid-previous <= maxGap {
-			unwanted[txid] = true
-		} else {
-			previous = txid
-		}
-	}
-	return db.removeBases(func(txid batch.Txid) bool { return unwanted[txid] })
 }
 
 func (db *DB) limitBases(minBytes int64) error {

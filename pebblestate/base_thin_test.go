@@ -31,11 +31,11 @@ func TestMiddleBasesAreLimitedInNumberAndSize(t *testing.T) {
 	}
 }
 
-func TestSpareBasesStayOnlyToBridgeTheLedger(t *testing.T) {
+func TestTheOldestAndTheNewestBasesAreNeverSpare(t *testing.T) {
 	o := testOptions(vfs.NewMem())
 	db := mustOpen(t, o)
 	var spare []batch.Txid
-	for txid := batch.Txid(1); txid <= 21; txid++ {
+	for txid := batch.Txid(1); txid <= 7; txid++ {
 		mustCommit(t, db, commitOf(txid, setOf("s", o.Shards, add("total", 1))))
 		if _, err := db.MakeBase(t.Context(), baseTime); err != nil {
 			t.Fatal(err)
@@ -45,7 +45,7 @@ func TestSpareBasesStayOnlyToBridgeTheLedger(t *testing.T) {
 		}
 	}
 	err := ThinBases(db, func([]Base) ([]batch.Txid, error) { return spare, nil })
-	if left, want := basesOf(t, db), []batch.Txid{1, 3, 13, 20, 21}; err != nil || !slices.Equal(left, want) {
+	if left, want := basesOf(t, db), []batch.Txid{1, 3, 6, 7}; err != nil || !slices.Equal(left, want) {
 		t.Errorf("%v remain instead of %v: %v", left, want, err)
 	}
 }

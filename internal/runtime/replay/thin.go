@@ -1,8 +1,8 @@
 package replay
 
 import (
+	"cmp"
 	"context"
-	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -17,16 +17,57 @@ func ThinBases(ctx context.Context, p *plan.Plan, store *pebblestate.DB) error {
 	})
 }
 
-// spareBases returns the txids of the bases at which neither a state's history nor the kept changes begin. Each change
-// has a base, so it reads only the entries beside those, however long the ledger is.
+// spareBases returns the txids of the bases at which no history begins, and none will when the ledger is trimmed.
 func (r *run) spareBases(ctx context.Context, bases []pebblestate.Base) (spare []batch.Txid, _ error) {
 	if err := r.followStore(ctx); err != nil {
 		return nil, err
 	}
-	x, err := r.readEdits(ctx, 0, 0)
-	if err != nil || !x.IsCurrent || r.o.Store.Placement().Seeded { // a cluster makes a base some time after a change
+	edits, err := r.readEdits(ctx, 0, 0)
+	if err != nil || !edits.IsCurrent || r.o.Store.Placement().Seeded { // a cluster makes a base some time after a change
 		return nil, err
 	}
+	begins, err := r.historyStarts(ctx, edits, bases)
+	if err != nil {
+		return nil, err
+	}
+	previous := bases[0]
+	for i := 1; i < len(bases)-1; i++ {
+		isBridge, err := r.areFarApart(previous, bases[i+1])
+		if err != nil {
+			return nil, err
+		}
+		if isBridge || begins[bases[i].Txid] {
+			previous = bases[i]
+		} else {
+			spare = append(spare, bases[i].Txid)
+		}
+	}
+	return spare, nil
+}
+
+// areFarApart reports whether the ledger between two bases exceeds half of its retention. A base between them then has
+// to stay, so that the newer half can be replayed after the older base has expired.
+func (r *run) areFarApart(older, newer pebblestate.Base) (bool, error) {
+	limits := r.plan.Ledger
+	if limits.MaxBatches > 0 && int64(newer.Txid-older.Txid) > limits.MaxBatches/2 {
+		return true, nil
+	}
+	if age := cmp.Or(limits.MaxAge, plan.DefaultLedgerAge); age > 0 && newer.Created.Sub(older.Created) > age/2 {
+		return true, nil
+	}
+	sinceOlder, err := r.o.Store.LedgerBytes(older.Txid)
+	if err != nil {
+		return false, err
+	}
+	sinceNewer, err := r.o.Store.LedgerBytes(newer.Txid)
+	size := cmp.Or(limits.MaxBytes, plan.DefaultLedgerBytes)
+	return size > 0 && sinceOlder-sinceNewer > size/2, err
+}
+
+// historyStarts returns the txids at which the history of a state or the kept changes begin. Each change has a base, so it
+// adds only the entries beside those to x, however long the ledger is.
+func (r *run) historyStarts(ctx context.Context, x *Edits, bases []pebblestate.Base) (map[batch.Txid]bool, error) {
+	begins := map[batch.Txid]bool{}
 	wasKeeping := false
 	for _, b := range bases {
 		if err := r.addEditAt(ctx, x, b.Txid); err != nil {
@@ -36,18 +77,16 @@ func (r *run) spareBases(ctx context.Context, bases []pebblestate.Base) (spare [
 		if err != nil {
 			return nil, err
 		}
-		if wasKeeping || !isKeeping {
-			spare = append(spare, b.Txid)
-		}
+		begins[b.Txid] = isKeeping && !wasKeeping
 		wasKeeping = isKeeping
 	}
 	for i := range x.is.States {
 		name := x.is.States[i].Schema.Name
 		if last := x.Last(name); last != nil && x.isReadable(name) {
-			spare = slices.DeleteFunc(spare, func(txid batch.Txid) bool { return txid == last.Txid })
+			begins[last.Txid] = true
 		}
 	}
-	return spare, nil
+	return begins, nil
 }
 
 // addEditAt appends the change that has taken effect at a txid, if there is one.

@@ -135,13 +135,21 @@ func TestOnlySnapshotsAtWhichAHistoryBeginsAreKept(t *testing.T) {
 	sell(j, 5)
 	j.Add("SET ledger.changes = 'keep';")
 	sell(j, 6)
-	// These are the oldest, those of small and of the kept changes, one that bridges the ledger, and the newest two.
-	if bases := replaceViews(t, j); bases != 6 {
+	// These are the oldest, those of small and of the kept changes, and the newest two.
+	if bases := replaceViews(t, j); bases != 5 {
 		t.Errorf("%d base snapshots are left", bases)
 	}
 	j.Tells(j.Succeeds("explain", "small", "a"), "begins at txid 6, where it was added", "2 changes")
 	j.Removes(filepath.Join(j.Dir, "orders5.jsonl"), filepath.Join(j.Dir, "orders6.jsonl"))
 	j.Tells(j.Succeeds("diff", "revenue", "7", "8", "--format", "csv"), "changed,a,15,21")
+}
+
+func TestEditsLeaveASnapshotInEachHalfOfTheRetention(t *testing.T) {
+	j := sales(t, "SET ledger.retention.batches = 12;")
+	replaceViews(t, j)
+	if x := explanationOf(j, "revenue", "a"); x.To != 19 || x.To-x.From+1 < 6 {
+		t.Errorf("the history has txids %d to %d", x.From, x.To)
+	}
 }
 
 func TestAViewThatHasFailedDoesNotBecomeReadableInThePast(t *testing.T) {
