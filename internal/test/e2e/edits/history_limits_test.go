@@ -33,8 +33,10 @@ func sell(j *e2e.Job, amount int) {
 	j.Run(0)
 }
 
+const smallView = "CREATE MATERIALIZED VIEW small AS SELECT shop, count(*) AS n FROM orders WHERE amount < 9 GROUP BY shop;"
+
 func addSmall(j *e2e.Job) {
-	j.Add("CREATE MATERIALIZED VIEW small AS SELECT shop, count(*) AS n FROM orders WHERE amount < 9 GROUP BY shop;")
+	j.Add(smallView)
 	j.Run(0)
 }
 
@@ -111,18 +113,20 @@ func TestChangesThatAreKeptFromNowOnNeedNoEarlierInput(t *testing.T) {
 	j.Tells(j.Succeeds("explain", "revenue", "a", "--from", "4"), "2 changes in txids 4 to 5 (kept changes)")
 }
 
-// replaceViews adds views of which each replaces the one before, and returns the number of base snapshots afterwards.
-func replaceViews(t *testing.T, j *e2e.Job) (bases int) {
-	t.Helper()
+// replaceViews adds views of which each replaces the one before.
+func replaceViews(j *e2e.Job) {
 	const view = "CREATE MATERIALIZED VIEW trial%d AS SELECT count(*) AS n FROM revenue WHERE total > %[1]d;"
 	j.Add(fmt.Sprintf(view, 0))
 	for n := range 8 {
 		j.Replace(fmt.Sprintf(view, n), fmt.Sprintf(view, n+1))
 		sell(j, 10+n)
 	}
+}
+
+func countBases(j *e2e.Job) int {
 	found, err := os.ReadDir(filepath.Join(j.Store(), pebblestate.BasesDir))
 	if err != nil {
-		t.Fatal(err)
+		j.T.Fatal(err)
 	}
 	return len(found)
 }
@@ -135,8 +139,9 @@ func TestOnlySnapshotsAtWhichAHistoryBeginsAreKept(t *testing.T) {
 	sell(j, 5)
 	j.Add("SET ledger.changes = 'keep';")
 	sell(j, 6)
+	replaceViews(j)
 	// These are the oldest, those of small and of the kept changes, and the newest two.
-	if bases := replaceViews(t, j); bases != 5 {
+	if bases := countBases(j); bases != 5 {
 		t.Errorf("%d base snapshots are left", bases)
 	}
 	j.Tells(j.Succeeds("explain", "small", "a"), "begins at txid 6, where it was added", "2 changes")
@@ -146,7 +151,7 @@ func TestOnlySnapshotsAtWhichAHistoryBeginsAreKept(t *testing.T) {
 
 func TestEditsLeaveASnapshotInEachHalfOfTheRetention(t *testing.T) {
 	j := sales(t, "SET ledger.retention.batches = 12;")
-	replaceViews(t, j)
+	replaceViews(j)
 	if x := explanationOf(j, "revenue", "a"); x.To != 19 || x.To-x.From+1 < 6 {
 		t.Errorf("the history has txids %d to %d", x.From, x.To)
 	}
