@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
@@ -107,11 +106,11 @@ func (e *env) reimport(ctx context.Context, want *txstate.Entry, c *pebblestate.
 	}
 	schemas := compute.SchemasOf(e.plan)
 	for _, v := range want.Statics {
-		name, ok := strings.CutPrefix(v.Name, compute.ImportTable(""))
-		i := slices.IndexFunc(schemas, func(s state.Schema) bool { return s.Name == name })
-		if !ok || i < 0 {
-			return fail("txid %d imported rows of state %q, which the pipeline doesn't keep", want.Txid, name)
+		i := slices.IndexFunc(schemas, func(s state.Schema) bool { return compute.ImportTable(s.Name) == v.Name })
+		if i < 0 {
+			return fail("txid %d imported rows of %s, which the pipeline doesn't keep", want.Txid, v.Name)
 		}
+		name := schemas[i].Name
 		t, ok, err := e.staticWith(ctx, v.Name, v.Digest)
 		switch {
 		case err != nil:
