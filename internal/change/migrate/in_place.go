@@ -229,9 +229,6 @@ func Recover(ctx context.Context, db *pebblestate.DB, log hclog.Logger) error {
 		log.Info("a change of the store was interrupted before it took effect; what it had written is removed")
 	}
 	_, last := db.Ledger()
-	if last == 0 {
-		return nil
-	}
 	for e, err := range db.Store().Entries(ctx, last, last) {
 		steps := plandiff.DecodeSteps(e.Migrated)
 		if err != nil || len(steps) == 0 || steps[0].Action != plandiff.ActionInPlace {
