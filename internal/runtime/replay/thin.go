@@ -19,11 +19,14 @@ func ThinBases(ctx context.Context, p *plan.Plan, store *pebblestate.DB) error {
 
 // spareBases returns the txids of the bases at which no history begins, and none will when the ledger is trimmed.
 func (r *run) spareBases(ctx context.Context, bases []pebblestate.Base) (spare []batch.Txid, _ error) {
+	if r.o.Store.Placement().Seeded { // a cluster makes a base some time after a change, and limits their number itself
+		return nil, nil
+	}
 	if err := r.followStore(ctx); err != nil {
 		return nil, err
 	}
 	edits, err := r.readEdits(ctx, 0, 0)
-	if err != nil || !edits.IsCurrent || r.o.Store.Placement().Seeded { // a cluster makes a base some time after a change
+	if err != nil || !edits.IsCurrent {
 		return nil, err
 	}
 	begins, err := r.historyStarts(ctx, edits, bases)
@@ -64,21 +67,19 @@ func (r *run) areFarApart(older, newer pebblestate.Base) (bool, error) {
 	return size > 0 && sinceOlder-sinceNewer > size/2, err
 }
 
-// historyStarts returns the txids at which the history of a state or the kept changes begin. Each change has a base, so it
-// adds only the entries beside those to x, however long the ledger is.
+// historyStarts returns the txids at which the history of a state or the kept changes begin, or which a reset follows.
+// Each change has a base, so it adds only the entries beside those to x, however long the ledger is.
 func (r *run) historyStarts(ctx context.Context, x *Edits, bases []pebblestate.Base) (map[batch.Txid]bool, error) {
 	begins := map[batch.Txid]bool{}
-	wasKeeping := false
 	for _, b := range bases {
 		if err := r.addEditAt(ctx, x, b.Txid); err != nil {
 			return nil, err
 		}
-		isKeeping, err := r.keepsChangesAfter(ctx, b.Txid)
+		isStart, err := r.beginsAnew(ctx, b.Txid)
 		if err != nil {
 			return nil, err
 		}
-		begins[b.Txid] = isKeeping && !wasKeeping
-		wasKeeping = isKeeping
+		begins[b.Txid] = isStart
 	}
 	for i := range x.is.States {
 		name := x.is.States[i].Schema.Name
@@ -106,15 +107,43 @@ func (r *run) addEditAt(ctx context.Context, x *Edits, txid batch.Txid) error {
 	return r.addEdits(ctx, x, from, txid)
 }
 
-// keepsChangesAfter reports whether the first batch after a txid has kept its changes, or will keep them.
-func (r *run) keepsChangesAfter(ctx context.Context, txid batch.Txid) (bool, error) {
+// beginsAnew reports whether the batches after a txid may be available although those before it are not. That is so
+// after a reset of offsets, whose earlier input is often gone, and where the ledger begins to keep changes.
+func (r *run) beginsAnew(ctx context.Context, txid batch.Txid) (bool, error) {
+	isKeeping := r.plan.Ledger.Changes // if no batch has followed yet
 	for e, err := range r.o.Store.Store().Entries(ctx, txid+1, 0) {
 		if err != nil {
 			return false, err
 		}
-		if NoBatch(&e) == "" {
-			return pebblestate.HasChanges(r.o.Store, e.Txid)
+		if len(e.Migrated) > 0 {
+			continue
+		}
+		if e.Reset {
+			return true, nil
+		}
+		if isKeeping, err = pebblestate.HasChanges(r.o.Store, e.Txid); err != nil {
+			return false, err
+		}
+		break
+	}
+	if !isKeeping {
+		return false, nil
+	}
+	wasKeeping, err := r.keptChangesUpTo(ctx, txid)
+	return !wasKeeping, err
+}
+
+// keptChangesUpTo reports whether the last batch up to a txid has kept its changes.
+func (r *run) keptChangesUpTo(ctx context.Context, txid batch.Txid) (bool, error) {
+	for first, _ := r.o.Store.Ledger(); txid >= max(first, 1); txid-- {
+		for e, err := range r.o.Store.Store().Entries(ctx, txid, txid) {
+			if err != nil {
+				return false, err
+			}
+			if NoBatch(&e) == "" {
+				return pebblestate.HasChanges(r.o.Store, txid)
+			}
 		}
 	}
-	return r.plan.Ledger.Changes, nil
+	return false, nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -61,6 +62,7 @@ func (t *trimmer) run(ctx context.Context, last <-chan struct{}, begun func()) {
 		limits: ledgerBounds(t.plan().Ledger), log: t.log, now: time.Now, every: baseEvery,
 		held: newHoldings(t.plan(), t.store.Dir(), t.log).needing, baseBegun: begun, reach: replayReach{input: t.input},
 	}
+	t.thinBases(ctx)
 	tick := time.NewTicker(trimEvery)
 	defer tick.Stop()
 	for failing := false; ; {
@@ -92,5 +94,16 @@ func (t *trimmer) run(ctx context.Context, last <-chan struct{}, begun func()) {
 		case <-ctx.Done():
 			return
 		}
+	}
+}
+
+// thinBases removes the bases that are no longer needed, because a start with another plan has added one.
+func (t *trimmer) thinBases(ctx context.Context) {
+	db, err := t.store.current()
+	if err != nil { // the first pass finds that too
+		return
+	}
+	if err := replay.ThinBases(ctx, t.plan(), db); err != nil && ctx.Err() == nil {
+		t.log.Warn("earlier base snapshots cannot be removed", "error", err)
 	}
 }

@@ -149,6 +149,54 @@ func TestOnlySnapshotsAtWhichAHistoryBeginsAreKept(t *testing.T) {
 	j.Tells(j.Succeeds("diff", "revenue", "7", "8", "--format", "csv"), "changed,a,15,21")
 }
 
+func TestEditsKeepTheSnapshotOfAReset(t *testing.T) {
+	j := sales(t, "")
+	addSmall(j)
+	j.Put("orders1.jsonl", `{"shop":"a","amount":100}`+"\n")
+	j.Offsets(0, "reset", "--to", "earliest", "--topic", "orders1.jsonl", "--yes")
+	j.Run(0)
+	txid := fmt.Sprint(j.CommittedTxid())
+	for n := range 3 {
+		j.Add(fmt.Sprintf("CREATE MATERIALIZED VIEW above%d AS SELECT count(*) AS n FROM revenue WHERE total > %[1]d;", n))
+		sell(j, 10+n)
+	}
+	j.Tells(j.Succeeds("query", "revenue", "--at-txid", txid, "--format", "csv"), "a,106")
+}
+
+func TestEditsKeepTheSnapshotAtWhichKeptChangesResume(t *testing.T) {
+	const keep = "SET ledger.changes = 'keep';"
+	j := sales(t, keep)
+	addSmall(j)
+	sell(j, 4)
+	j.Replace(keep, "-- off\n")
+	sell(j, 5)
+	j.Replace("-- off\n", keep)
+	sell(j, 6)
+	txid := fmt.Sprint(j.CommittedTxid())
+	replaceViews(j)
+	j.Removes(filepath.Join(j.Dir, "orders5.jsonl"))
+	j.Tells(j.Succeeds("query", "revenue", "--at-txid", txid, "--format", "csv"), "a,21")
+}
+
+func TestStartsWithAnotherPlanLeaveFewSnapshots(t *testing.T) {
+	t.Parallel()
+	j := e2e.NewJob(t, nil, `pipeline: shop
+sources: {orders: {file: {paths: [orders*.jsonl]}, decode: json, types: {shop: string, amount: int}}}
+streams:
+  revenue: {from: orders, steps: [{group_by: [shop]}, {aggregate: {total: sum(amount)}}]}
+  large: {from: orders, steps: [{filter: amount > 0}]}
+sinks: {published: {from: large, file: {dir: out}}}
+`)
+	for n := range 7 {
+		j.Replace(fmt.Sprint("amount > ", n), fmt.Sprint("amount > ", n+1))
+		sell(j, n+1)
+	}
+	if bases := countBases(j); bases != 3 {
+		t.Errorf("%d base snapshots are left", bases)
+	}
+	j.Tells(j.Succeeds("explain", "revenue", "a"), "7 changes")
+}
+
 func TestEditsLeaveASnapshotInEachHalfOfTheRetention(t *testing.T) {
 	j := sales(t, "SET ledger.retention.batches = 12;")
 	replaceViews(j)
