@@ -152,6 +152,7 @@ func TestOnlySnapshotsAtWhichAHistoryBeginsAreKept(t *testing.T) {
 func TestEditsKeepTheSnapshotOfAReset(t *testing.T) {
 	j := sales(t, "")
 	addSmall(j)
+	sell(j, 4)
 	j.Put("orders1.jsonl", `{"shop":"a","amount":100}`+"\n")
 	j.Offsets(0, "reset", "--to", "earliest", "--topic", "orders1.jsonl", "--yes")
 	j.Run(0)
@@ -160,7 +161,7 @@ func TestEditsKeepTheSnapshotOfAReset(t *testing.T) {
 		j.Add(fmt.Sprintf("CREATE MATERIALIZED VIEW above%d AS SELECT count(*) AS n FROM revenue WHERE total > %[1]d;", n))
 		sell(j, 10+n)
 	}
-	j.Tells(j.Succeeds("query", "revenue", "--at-txid", txid, "--format", "csv"), "a,106")
+	j.Tells(j.Succeeds("query", "revenue", "--at-txid", txid, "--format", "csv"), "a,110")
 }
 
 func TestEditsKeepTheSnapshotAtWhichKeptChangesResume(t *testing.T) {
