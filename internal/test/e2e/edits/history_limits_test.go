@@ -153,8 +153,8 @@ func TestEditsKeepTheSnapshotOfAReset(t *testing.T) {
 	j := sales(t, "")
 	addSmall(j)
 	sell(j, 4)
-	j.Put("orders1.jsonl", `{"shop":"a","amount":100}`+"\n")
-	j.Offsets(0, "reset", "--to", "earliest", "--topic", "orders1.jsonl", "--yes")
+	j.Put("orders4.jsonl", `{"shop":"a","amount":100}`+"\n")
+	j.Offsets(0, "reset", "--to", "earliest", "--topic", "orders4.jsonl", "--yes")
 	j.Run(0)
 	txid := fmt.Sprint(j.CommittedTxid())
 	for n := range 3 {
