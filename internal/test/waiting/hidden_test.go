@@ -161,6 +161,7 @@ func TestHidingOpenWindowsRebuildsTheState(t *testing.T) {
 	s.text = hiddenYAML(shape+", hide_open: true", "total: sum(id)")
 	s.refuses(s.run(), "--rebuild totals")
 	s.check(s.migrate(s.text, "--rebuild", "totals"))
+	s.check(s.run()) // if the last recorded batch has moved the watermark, only a further one closes its windows
 	s.expectClosedSums(rounds[:3], false)
 	s.read(rounds[3].input())
 	s.expectClosedSums(rounds[:4], false)
