@@ -94,12 +94,16 @@ func newCompiler(names *catalog.Catalog, logical *rel.Plan) compiler {
 	return compiler{catalog: names, tables: logical.Tables, costs: new(stageCosts)}
 }
 
-// format returns the format of the records that a scan reads.
+// format returns the format of the records that a scan reads. It is nil if the scan is of an earlier plan, and its source
+// has since been removed or renamed. Such a plan reads only stored rows: see FillPlanner.Copies.
 func (c compiler) format(s *rel.Scan) *catalog.Format {
 	if c.arguments != nil {
 		return c.arguments
 	}
-	return c.catalog.Sources[s.Source].Format
+	if source := c.catalog.Sources[s.Source]; source != nil {
+		return source.Format
+	}
+	return nil
 }
 
 func (c compiler) exchanges(g *stages.Graph) []*plan.Exchange {

@@ -228,6 +228,29 @@ func TestPostgresReloadAddsTablesAndColumns(t *testing.T) {
 	}
 }
 
+// The view counts keeps its rows while its input changes, so the previous plan, which has the removed table, computes a
+// copy of that input.
+func TestPostgresRemovesATableWhileAViewKeepsItsRows(t *testing.T) {
+	t.Parallel()
+	const (
+		people = "people (name text PRIMARY KEY)"
+		joined = " FROM orders a LEFT JOIN revenue b ON b.customer = a.customer"
+		shares = "SELECT a.id, a.customer, b.total"
+		counts = "SELECT customer, count(*) AS n FROM shares GROUP BY customer"
+	)
+	r := e2e.NewReplicated(t, e2e.CreateShop+"; CREATE TABLE "+people+
+		"; CREATE VIEW revenue AS "+e2e.RevenueByCustomer+"; CREATE VIEW shares AS "+shares+joined)
+	declare := func(columns string, tables ...string) {
+		r.Declare("SET migration.auto = true;", tables, "revenue", e2e.RevenueByCustomer, "shares", columns+joined, "counts", counts)
+	}
+	declare(shares, e2e.OrdersTable, people)
+	r.CatchesUp()
+	declare(shares+", a.amount", e2e.OrdersTable)
+	r.CatchesUp()
+	r.SQL("DELETE FROM orders WHERE id > 2")
+	r.CatchesUp()
+}
+
 func TestPostgresRemovingTheLastTableWarnsOfTheSlot(t *testing.T) {
 	t.Parallel()
 	const other = `CREATE TABLE clicks (page text) WITH (connector = 'file', paths = 'clicks*', format = 'json');
