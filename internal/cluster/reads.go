@@ -72,6 +72,10 @@ func (r *slotReads) read(ctx context.Context, slot int, request []byte) ([]byte,
 	watching := time.AfterFunc(slowRead, func() { cancel(r.watch(ctx, slot)) })
 	defer watching.Stop()
 	reply, err := r.ask(ctx, slot, request)
+	_, hasTimeout := ctx.Deadline()
+	for hasTimeout && errors.Is(err, ErrNoAnswer) { // the client's own timeout may be longer than askLimit
+		reply, err = r.ask(ctx, slot, request)
+	}
 	switch {
 	case err == nil:
 		r.setAbsentUntil(slot, time.Time{})

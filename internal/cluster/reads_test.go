@@ -20,6 +20,7 @@ type movingSlot struct {
 	recipient
 	restored time.Time
 	work     time.Duration // of a read
+	busy     time.Time     // until then, a read has to wait for other work
 }
 
 func (s *movingSlot) answer(ctx context.Context, _ subject, request []byte) ([]byte, error) {
@@ -29,7 +30,7 @@ func (s *movingSlot) answer(ctx context.Context, _ subject, request []byte) ([]b
 	case bytes.Equal(request, share.Ping()):
 		return nil, nil
 	}
-	return request, delay.Sleep(ctx, s.work)
+	return request, delay.Sleep(ctx, max(s.work, time.Until(s.busy)))
 }
 
 func TestReadsDuringAHandover(t *testing.T) {
@@ -71,6 +72,37 @@ func TestReadsDuringAHandover(t *testing.T) {
 				if err != nil && (batch.KindOf(err) != batch.Transient || pgerror.CodeOf(err) != pgerror.SerializationFailure) {
 					t.Errorf("%s, read %d: clients do not retry %v", name, i, err)
 				}
+			}
+		})
+	}
+}
+
+func TestABusySlotIsWaitedForUntilTheClientsTimeout(t *testing.T) {
+	for name, c := range map[string]struct {
+		busy, timeout, ends time.Duration
+		answered            bool
+	}{
+		"within the timeout": {busy: 2*askLimit + time.Second, timeout: 3 * askLimit, ends: 2*askLimit + time.Second, answered: true},
+		"beyond the timeout": {busy: time.Hour, timeout: 3*askLimit + time.Second, ends: 3*askLimit + time.Second},
+		"without a timeout":  {busy: time.Hour, ends: askLimit},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			p := newPost(fabric.Options{Slots: 1}, nil)
+			p.local[0] = &address{recipient: &movingSlot{busy: began.Add(c.busy)}}
+			r := &slotReads{absentUntil: make([]time.Time, 1), hasMaster: func() bool { return true }}
+			r.ask = func(ctx context.Context, slot int, request []byte) ([]byte, error) {
+				return p.ask(ctx, slot, askRows, request)
+			}
+			ctx := query.NewBudget(0).Enter(t.Context())
+			if c.timeout > 0 {
+				var cancel context.CancelFunc
+				ctx, cancel = context.WithTimeout(ctx, c.timeout)
+				defer cancel()
+			}
+			_, err := r.read(ctx, 0, []byte("rows"))
+			if took := time.Since(began); (err == nil) != c.answered || took != c.ends {
+				t.Errorf("%s: the read ends after %s with the error %v", name, took, err)
 			}
 		})
 	}
