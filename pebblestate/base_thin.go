@@ -1,6 +1,7 @@
 package pebblestate
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/tridentd/tridentd/batch"
@@ -26,8 +27,8 @@ func ThinBases(db *DB, findSpare func([]Base) ([]batch.Txid, error)) error {
 		return err
 	}
 	spare, err := findSpare(bases)
-	if err != nil {
-		return err
+	if err != nil { // the limits hold nevertheless
+		return errors.Join(err, db.limitBases(minMiddleBytes))
 	}
 	oldest := bases[0].Txid
 	newest := bases[len(bases)-newestBases].Txid

@@ -1,6 +1,7 @@
 package pebblestate
 
 import (
+	"errors"
 	"slices"
 	"testing"
 
@@ -47,5 +48,21 @@ func TestTheOldestAndTheNewestBasesAreNeverSpare(t *testing.T) {
 	err := ThinBases(db, func([]Base) ([]batch.Txid, error) { return spare, nil })
 	if left, want := basesOf(t, db), []batch.Txid{1, 3, 6, 7}; err != nil || !slices.Equal(left, want) {
 		t.Errorf("%v remain instead of %v: %v", left, want, err)
+	}
+}
+
+func TestBasesAreLimitedEvenIfTheSpareOnesAreUnknown(t *testing.T) {
+	o := testOptions(vfs.NewMem())
+	db := mustOpen(t, o)
+	for txid := batch.Txid(1); txid <= maxMiddleBases+5; txid++ {
+		mustCommit(t, db, commitOf(txid, setOf("s", o.Shards, add("total", 1))))
+		if _, err := db.MakeBase(t.Context(), baseTime); err != nil {
+			t.Fatal(err)
+		}
+	}
+	unreadable := errors.New("an entry is unreadable")
+	err := ThinBases(db, func([]Base) ([]batch.Txid, error) { return nil, unreadable })
+	if left := basesOf(t, db); !errors.Is(err, unreadable) || len(left) != maxMiddleBases+3 {
+		t.Errorf("%v remain: %v", left, err)
 	}
 }
