@@ -18,7 +18,7 @@ func reclaimCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   a.help.usage("reclaim"),
 		Short: "Free the disk space of " + removed + " and old base snapshots",
-		Long: "Base snapshots keep the files of " + removed + " until the ledger's retention has passed them. reclaim frees that\n" +
+		Long: "Base snapshots keep the files of " + removed + " for up to the ledger's retention. reclaim frees that\n" +
 			"space now, whether the pipeline is running or stopped. It replaces the base snapshots by one of the present txid,\n" +
 			"so earlier txids may then need a savepoint to be replayed or queried. Each replica has its own base snapshots.\n\n" +
 			"On a worker of a cluster, reclaim also removes the local stores of slots that have moved to other workers.",
