@@ -285,14 +285,8 @@ func keptText(s *state.Schema, says string) string {
 
 // explainRest says how long the ledger and the savepoints are kept.
 func (p *Plan) explainRest(x *Explanation) {
-	l := p.Ledger
+	l := p.Ledger.WithDefaults()
 	age, bytes := l.MaxAge, l.MaxBytes
-	if age == 0 {
-		age = DefaultLedgerAge
-	}
-	if bytes == 0 {
-		bytes = DefaultLedgerBytes
-	}
 	var bounds []string
 	if age > 0 {
 		bounds = append(bounds, Duration(age))

@@ -108,6 +108,17 @@ const (
 	DefaultLedgerBytes = 2 << 30
 )
 
+// WithDefaults returns the settings with the default for each limit that is zero and has one.
+func (l Ledger) WithDefaults() Ledger {
+	if l.MaxAge == 0 {
+		l.MaxAge = DefaultLedgerAge
+	}
+	if l.MaxBytes == 0 {
+		l.MaxBytes = DefaultLedgerBytes
+	}
+	return l
+}
+
 // Savepoints says where and when savepoints are taken automatically.
 type Savepoints struct {
 	// To is an absolute directory path or the URL of a bucket. If it is empty, none are taken.

@@ -1,7 +1,6 @@
 package replay
 
 import (
-	"cmp"
 	"context"
 
 	"github.com/tridentd/tridentd/batch"
@@ -51,11 +50,11 @@ func (r *run) spareBases(ctx context.Context, bases []pebblestate.Base) (spare [
 // areFarApart reports whether the ledger between two bases exceeds half of its retention. A base between them then has
 // to stay, so that the newer half can be replayed after the older base has expired.
 func (r *run) areFarApart(older, newer pebblestate.Base) (bool, error) {
-	limits := r.plan.Ledger
+	limits := r.plan.Ledger.WithDefaults()
 	if limits.MaxBatches > 0 && int64(newer.Txid-older.Txid) > limits.MaxBatches/2 {
 		return true, nil
 	}
-	if age := cmp.Or(limits.MaxAge, plan.DefaultLedgerAge); age > 0 && newer.Created.Sub(older.Created) > age/2 {
+	if limits.MaxAge > 0 && newer.Created.Sub(older.Created) > limits.MaxAge/2 {
 		return true, nil
 	}
 	sinceOlder, err := r.o.Store.LedgerBytes(older.Txid)
@@ -63,8 +62,7 @@ func (r *run) areFarApart(older, newer pebblestate.Base) (bool, error) {
 		return false, err
 	}
 	sinceNewer, err := r.o.Store.LedgerBytes(newer.Txid)
-	size := cmp.Or(limits.MaxBytes, plan.DefaultLedgerBytes)
-	return size > 0 && sinceOlder-sinceNewer > size/2, err
+	return limits.MaxBytes > 0 && sinceOlder-sinceNewer > limits.MaxBytes/2, err
 }
 
 // historyStarts returns the txids at which the history of a state or the kept changes begin, or which a reset follows.

@@ -320,7 +320,7 @@ func TestLedgerHeldUpTo(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			w := newHeldWorld(t)
-			w.r.limits = ledgerBounds(c.ledger)
+			w.r.limits = c.ledger.WithDefaults()
 			var log bytes.Buffer
 			w.r.log = hclog.New(&hclog.LoggerOptions{Output: &log})
 			w.commit(40, time.Minute)

@@ -60,17 +60,6 @@ type retention struct {
 	retryAt   time.Time
 }
 
-// ledgerBounds fills in the defaults.
-func ledgerBounds(l plan.Ledger) plan.Ledger {
-	if l.MaxAge == 0 {
-		l.MaxAge = plan.DefaultLedgerAge
-	}
-	if l.MaxBytes == 0 {
-		l.MaxBytes = plan.DefaultLedgerBytes
-	}
-	return l
-}
-
 // ledgerView is the ledger as one pass sees it.
 type ledgerView struct {
 	ctx         context.Context

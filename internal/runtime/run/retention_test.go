@@ -38,7 +38,7 @@ type ledgerWorld struct {
 func newLedgerWorld(t testing.TB, l plan.Ledger) *ledgerWorld {
 	w := &ledgerWorld{t: t, dir: filepath.Join(t.TempDir(), "words"), now: time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC), rows: 3}
 	w.open()
-	w.r = &retention{limits: ledgerBounds(l), log: hclog.NewNullLogger(), now: func() time.Time { return w.now }, every: baseEvery}
+	w.r = &retention{limits: l.WithDefaults(), log: hclog.NewNullLogger(), now: func() time.Time { return w.now }, every: baseEvery}
 	w.held = holdings{pipeline: "words", dir: w.dir, log: w.r.log}
 	w.r.held = w.held.needing
 	w.r.baseBegun = func() {}

@@ -59,7 +59,7 @@ func (t *trimmer) start(ctx context.Context, hurry <-chan struct{}) (stop func(f
 // run makes passes until last is closed or ctx ends. It calls begun at the latest when the first pass has ended.
 func (t *trimmer) run(ctx context.Context, last <-chan struct{}, begun func()) {
 	r := &retention{
-		limits: ledgerBounds(t.plan().Ledger), log: t.log, now: time.Now, every: baseEvery,
+		limits: t.plan().Ledger.WithDefaults(), log: t.log, now: time.Now, every: baseEvery,
 		held: newHoldings(t.plan(), t.store.Dir(), t.log).needing, baseBegun: begun, reach: replayReach{input: t.input},
 	}
 	t.thinBases(ctx)
