@@ -480,6 +480,12 @@ func (x *Executor) Watermarks() (all []txstate.Watermark) {
 	return all
 }
 
+// InFlight returns the number of batches in flight.
+func (x *Executor) InFlight() int {
+	_, n := x.line.state()
+	return n
+}
+
 // Tell passes a commit to a mirror.
 func Tell(m txstate.Mirror, at txstate.Point) {
 	if r, ok := m.(txstate.Recorder); ok {

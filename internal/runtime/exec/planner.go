@@ -59,7 +59,7 @@ type planner struct {
 	appeared   [][]batch.Position                   // by source: new partitions whose start offsets are not durable yet
 	loading    map[string]map[batch.Partition]int64 // by source that is loaded first: the offsets that others wait for
 	added      map[string]map[batch.Partition]int64 // by source that an edit has added: the offsets that sinks wait for
-	awake      []int                                // the sources that this planning visits: see restAfter
+	awake      []int                                // the sources that this planning visits: see RestAfter
 	active     []int                                // by source: how many partitions had data in the last batch
 	fills      emitter.Filling                      // the source that the next batch waits for, if any
 	perRange   int64                                // the limit on bytes in the batch being planned; 0 for fixed ranges

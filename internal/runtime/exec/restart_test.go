@@ -212,7 +212,11 @@ func TestWatermarkAtRestart(t *testing.T) {
 				rose++
 			}
 		}
-		if got := p.Watermark("events"); got != mark {
+		got := txstate.NoTime
+		if ws := p.Watermarks(); len(ws) > 0 {
+			got = ws[0].Time
+		}
+		if got != mark {
 			t.Fatalf("after txid %d the watermark is %d, in the ledger %d", at, got, mark)
 		}
 		if p.ends(nil) {

@@ -30,10 +30,10 @@ type sources struct {
 	background sync.WaitGroup // the goroutines that end with open
 }
 
-// restAfter is the number of misses after which the planner skips a source until it signals, so that tables which
+// RestAfter is the number of misses after which the planner skips a source until it signals, so that tables which
 // rarely change add nothing to the cost of a batch. A source that often changes is still polled, so its data gets into
 // the next batch without waiting for the goroutine that forwards its signal.
-const restAfter = 64
+const RestAfter = 64
 
 func newSources(n int, pacer *pace.Pacer) *sources {
 	s := &sources{misses: make([]atomic.Int32, n), ready: make(chan struct{}, 1), pacer: pacer}
@@ -64,7 +64,7 @@ func (s *sources) add(em emitter.Emitter) {
 // appendAwake appends the indexes of the sources that planning must visit.
 func (s *sources) appendAwake(dst []int) []int {
 	for i := range s.emitters {
-		if s.misses[i].Load() < restAfter {
+		if s.misses[i].Load() < RestAfter {
 			dst = append(dst, i)
 		}
 	}
