@@ -140,8 +140,8 @@ func TestATableDoesNotRaiseAnIdleReader(t *testing.T) {
 	announce.Idle = []string{"orders"}
 	steps := []scripted.Step{batchOf("orders", time.Hour), announce, batchOf("orders", 2*time.Hour, 3*time.Hour)}
 	window := "  hourly: {from: %s, steps: [{window: {tumbling: 1h}}, {aggregate: {n: count()}}]}\nsinks:"
-	withTimers := func(orders events, table rules) engine.Stream[priced] {
-		delayed(engine.LookupAsOf(orders, table, "first", event.key, func(order event, _ *event) event { return order }))
+	withTimers := func(orders lookupEvents, table rules) engine.Stream[priced] {
+		delayed(engine.LookupAsOf(orders, table, "first", lookupEvent.key, func(order lookupEvent, _ *lookupEvent) lookupEvent { return order }))
 		return appended(orders, table)
 	}
 	for name, pl := range map[string]*plan.Plan{
@@ -167,8 +167,8 @@ func (r *trial) expectLate() {
 	}
 }
 
-// backlog has ten daily rules, then the orders in three batches, and one more order that releases them all.
-func backlog(orders []time.Duration) (steps []scripted.Step) {
+// ordersBacklog has ten daily rules, then the orders in three batches, and one more order that releases them all.
+func ordersBacklog(orders []time.Duration) (steps []scripted.Step) {
 	for rules := range slices.Chunk(every(day, 10), 2) {
 		steps = append(steps, batchOf("rules", rules...))
 	}
@@ -181,7 +181,7 @@ func backlog(orders []time.Duration) (steps []scripted.Step) {
 func TestTheHistoryWaitsForItsReader(t *testing.T) {
 	orders := every(time.Hour, 144)
 	eachPipeline(t, func(t *testing.T, pl *plan.Plan) {
-		r := newTrial(t, pl, backlog(orders)...).run()
+		r := newTrial(t, pl, ordersBacklog(orders)...).run()
 		r.expect(0, orders...)
 		r.compareWithCluster()
 	})
@@ -189,7 +189,7 @@ func TestTheHistoryWaitsForItsReader(t *testing.T) {
 
 func TestAWeeksBacklog(t *testing.T) {
 	orders := every(3*time.Second, 201_600)
-	newTrial(t, inFile(t, "p.yaml", yamlText), backlog(orders)...).run().expect(0, orders...)
+	newTrial(t, inFile(t, "p.yaml", yamlText), ordersBacklog(orders)...).run().expect(0, orders...)
 }
 
 func TestTheHistoryIsTrimmedOnceItsReaderHasCaughtUp(t *testing.T) {
@@ -228,8 +228,10 @@ func TestLateVersionsAreCountedAndKept(t *testing.T) {
 
 func TestValidateNamesAReaderWithoutEventTime(t *testing.T) {
 	p := engine.New("p")
-	from := func(name string) events { return engine.From(p, name, file.Paths(name), codec.JSON[event]()) }
-	table := engine.Latest(from("rules").EventTime(event.time, 0), "rule", event.key).History(day)
+	from := func(name string) lookupEvents {
+		return engine.From(p, name, file.Paths(name), codec.JSON[lookupEvent]())
+	}
+	table := engine.Latest(from("rules").EventTime(lookupEvent.time, 0), "rule", lookupEvent.key).History(day)
 	engine.To(updating(from("orders"), table), "out", filesink.JSON[priced]("out"))
 	untimed, err := p.Plan()
 	check(t, err)

@@ -17,22 +17,22 @@ import (
 
 const day = 24 * time.Hour
 
-// event is an order or a rule.
-type event struct {
+// lookupEvent is an order or a rule.
+type lookupEvent struct {
 	K  string    `json:"k"`
 	ID int64     `json:"id"`
 	At time.Time `json:"at"`
 }
 
-func (e event) key() string     { return e.K }
-func (e event) time() time.Time { return e.At }
+func (e lookupEvent) key() string     { return e.K }
+func (e lookupEvent) time() time.Time { return e.At }
 
 type priced struct {
 	ID   int64 `json:"id"`
 	Rule int64 `json:"rule"`
 }
 
-func price(order event, rule *event) priced {
+func price(order lookupEvent, rule *lookupEvent) priced {
 	if rule == nil {
 		return priced{ID: order.ID}
 	}
@@ -40,37 +40,37 @@ func price(order event, rule *event) priced {
 }
 
 type (
-	events = engine.Stream[event]
-	rules  = engine.Table[string, event]
+	lookupEvents = engine.Stream[lookupEvent]
+	rules        = engine.Table[string, lookupEvent]
 )
 
-func inGo(t *testing.T, lookUp func(events, rules) engine.Stream[priced]) *plan.Plan {
+func inGo(t *testing.T, lookUp func(lookupEvents, rules) engine.Stream[priced]) *plan.Plan {
 	t.Helper()
 	p := engine.New("p")
-	from := func(name string) events {
-		return engine.From(p, name, file.Paths(name), codec.JSON[event]()).EventTime(event.time, 0)
+	from := func(name string) lookupEvents {
+		return engine.From(p, name, file.Paths(name), codec.JSON[lookupEvent]()).EventTime(lookupEvent.time, 0)
 	}
-	table := engine.Latest(from("rules"), "rule", event.key).History(day)
+	table := engine.Latest(from("rules"), "rule", lookupEvent.key).History(day)
 	engine.To(lookUp(from("orders"), table), "out", filesink.JSON[priced]("out"))
 	pl, err := p.Plan()
 	check(t, err)
 	return pl
 }
 
-func appended(orders events, table rules) engine.Stream[priced] {
-	return engine.LookupAsOf(orders, table, "priced", event.key, price)
+func appended(orders lookupEvents, table rules) engine.Stream[priced] {
+	return engine.LookupAsOf(orders, table, "priced", lookupEvent.key, price)
 }
 
-func updating(orders events, table rules) engine.Stream[priced] {
-	rows := engine.FromTable(engine.Latest(orders, "current", func(e event) int64 { return e.ID }))
-	return engine.NewValues(engine.LookupRowsAsOf(rows, table, "priced", event.key, event.time, day, price))
+func updating(orders lookupEvents, table rules) engine.Stream[priced] {
+	rows := engine.FromTable(engine.Latest(orders, "current", func(e lookupEvent) int64 { return e.ID }))
+	return engine.NewValues(engine.LookupRowsAsOf(rows, table, "priced", lookupEvent.key, lookupEvent.time, day, price))
 }
 
 // delayed emits each event from a timer just after its time.
-func delayed(in events) events {
-	type keyed = engine.Keyed[int64, event, event]
-	byID := engine.GroupBy(in, func(e event) int64 { return e.ID })
-	_, out := engine.UpdateByKey(byID, "delayed", func(k *keyed, e event) error {
+func delayed(in lookupEvents) lookupEvents {
+	type keyed = engine.Keyed[int64, lookupEvent, lookupEvent]
+	byID := engine.GroupBy(in, func(e lookupEvent) int64 { return e.ID })
+	_, out := engine.UpdateByKey(byID, "delayed", func(k *keyed, e lookupEvent) error {
 		k.Set(e)
 		k.SetTimer(e.At.Add(time.Second))
 		return nil
@@ -82,7 +82,7 @@ func delayed(in events) events {
 	return out
 }
 
-func afterTimers(orders events, table rules) engine.Stream[priced] {
+func afterTimers(orders lookupEvents, table rules) engine.Stream[priced] {
 	return appended(delayed(orders), table)
 }
 
@@ -133,7 +133,7 @@ func inFile(t *testing.T, name, text string, edits ...string) *plan.Plan {
 }
 
 func eachPipeline(t *testing.T, test func(*testing.T, *plan.Plan)) {
-	for name, lookUp := range map[string]func(events, rules) engine.Stream[priced]{
+	for name, lookUp := range map[string]func(lookupEvents, rules) engine.Stream[priced]{
 		"append-only": appended, "updating": updating, "after timers": afterTimers,
 	} {
 		t.Run("Go, "+name, func(t *testing.T) { test(t, inGo(t, lookUp)) })

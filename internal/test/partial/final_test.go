@@ -19,7 +19,7 @@ func TestAFinalViewHasNoIncompleteWindow(t *testing.T) {
 			" AS SELECT sum(units) AS total FROM orders GROUP BY date_trunc('hour', at);",
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newShop(t, "shop.sql", tablesInSQL+countInSQL)
+			s := newTopicShop(t, "shop.sql", tablesInSQL+countInSQL)
 			s.loseHalfAWindow()
 			s.write(text + countInSQL)
 			flags := []string{"--backfill", "shifts", "--from-input"}
@@ -37,7 +37,7 @@ func TestAFinalViewHasNoIncompleteWindow(t *testing.T) {
 
 func TestEditsThatChangeNoOperatorNeedNoInput(t *testing.T) {
 	const sink = "CREATE TABLE out WITH (connector = 'file', dir = 'out') AS SELECT total FROM hourly;"
-	s := newShop(t, "shop.sql", hourlyInSQL+sink)
+	s := newTopicShop(t, "shop.sql", hourlyInSQL+sink)
 	s.loseHalfAWindow()
 	for _, text := range []string{
 		strings.Replace(hourlyInSQL, "hourly", "hourly "+emitFinal, 1) + sink,
@@ -60,7 +60,7 @@ func TestEmitIsAddedAndRemovedOverStoredWindows(t *testing.T) {
 	const totals = "SELECT total FROM shifts ORDER BY window_start"
 	final := hourlyInSQL + shiftsInSQL
 	updating := strings.Replace(final, emitFinal, "", 1)
-	s := newShop(t, "shop.sql", updating)
+	s := newTopicShop(t, "shop.sql", updating)
 	s.loseHalfAWindow()
 	s.order("11:10", 5)
 	s.order("12:10", 2)
@@ -79,7 +79,7 @@ func TestEmitIsAddedAndRemovedOverStoredWindows(t *testing.T) {
 func TestAnImpliedFinalSinkContinuesWhenTheOptionIsWritten(t *testing.T) {
 	text := tablesInSQL + `CREATE TABLE out WITH (connector = 'file', dir = 'out') AS
 		SELECT sum(units) OVER (ORDER BY at ROWS 1 PRECEDING) AS total FROM orders;`
-	s := newShop(t, "shop.sql", text)
+	s := newTopicShop(t, "shop.sql", text)
 	s.loseHalfAWindow()
 	s.write(strings.Replace(text, "'out'", "'out', emit = 'final'", 1))
 	s.order("09:30", 1)

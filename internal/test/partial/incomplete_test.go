@@ -42,7 +42,7 @@ func TestNoOperatorEmitsAnIncompleteResultAsFinal(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newShop(t, "shop.sql", tablesInSQL+countInSQL)
+			s := newTopicShop(t, "shop.sql", tablesInSQL+countInSQL)
 			s.loseHalfAWindow()
 			tables := strings.Replace(hourlyInSQL, "MATERIALIZED ", "", 1)
 			s.write(tables + countInSQL + "CREATE MATERIALIZED VIEW added " + emitFinal + " AS " + c.query)
@@ -54,7 +54,7 @@ func TestNoOperatorEmitsAnIncompleteResultAsFinal(t *testing.T) {
 	}
 }
 
-func (s *shop) closeLaterWindows() {
+func (s *topicShop) closeLaterWindows() {
 	s.order("09:30", 1)
 	s.order("10:15", 2)
 	s.order("11:00", 5)
@@ -63,7 +63,7 @@ func (s *shop) closeLaterWindows() {
 }
 
 func TestAReplayWithholdsTheRankingsThatItCloses(t *testing.T) {
-	s := newShop(t, "shop.sql", tablesInSQL+countInSQL)
+	s := newTopicShop(t, "shop.sql", tablesInSQL+countInSQL)
 	s.loseHalfAWindow()
 	s.closeLaterWindows()
 	s.order("12:40", 1) // a batch closes windows by the watermark of the one before
@@ -88,8 +88,8 @@ func TestAStreamInYAMLEmitsNoIncompleteResult(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			text := ordersInYAML + "streams:\n" + soldInYAML
-			s := newShop(t, "shop.yaml", text)
+			text := topicOrdersInYAML + "streams:\n" + soldInYAML
+			s := newTopicShop(t, "shop.yaml", text)
 			s.loseHalfAWindow()
 			s.write(text + fmt.Sprintf("  added: {from: orders, steps: [%s]}\nsinks:\n  out: {from: added, file: {dir: out}}\n", c.steps))
 			s.do("migrate", "--start-empty", c.state)
@@ -100,13 +100,13 @@ func TestAStreamInYAMLEmitsNoIncompleteResult(t *testing.T) {
 }
 
 func TestAKeptWindowIsNotFinalWithoutTheWindowsInIt(t *testing.T) {
-	text := ordersInYAML + `streams:
+	text := topicOrdersInYAML + `streams:
   hourly: {from: orders, steps: [{window: {tumbling: 1h}}, {aggregate: {total: sum(units)}}]}
   shifts: {from: hourly, steps: [{window: {tumbling: 2h, offset: 1h}}, {aggregate: {total: sum(total)}}]}
 sinks:
   out: {from: shifts, file: {dir: out}}
 `
-	s := newShop(t, "shop.yaml", text)
+	s := newTopicShop(t, "shop.yaml", text)
 	s.loseHalfAWindow()
 	says(t, s.do("migrate", "--start-empty", "hourly"), "shifts emits no final results")
 	s.closeLaterWindows()
@@ -114,11 +114,11 @@ sinks:
 }
 
 func TestAFillFromAKeptWindowHasItsEarlierResults(t *testing.T) {
-	text := ordersInYAML + `streams:
+	text := topicOrdersInYAML + `streams:
   hourly: {from: orders, steps: [{window: {tumbling: 1h}}, {aggregate: {total: sum(units)}}]}
   shifts: {from: hourly, steps: [{window: {tumbling: 2h, offset: 1h}}, {aggregate: {total: sum(total)}}]}
 `
-	s := newShop(t, "shop.yaml", text)
+	s := newTopicShop(t, "shop.yaml", text)
 	for _, at := range []string{"05:10", "09:10", "09:20"} {
 		s.order(at, 100)
 		s.run()

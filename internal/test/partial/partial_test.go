@@ -12,13 +12,13 @@ CREATE TABLE orders (item text, units int, at timestamptz)
   WITH (connector = 'kafka', topics = 'orders', format = 'json', event_time = 'at', lateness = '0s');
 `
 
-const ordersInYAML = `pipeline: shop
+const topicOrdersInYAML = `pipeline: shop
 connections: {kafka: {brokers: ["BROKER"]}}
 sources:
   orders: {kafka: {topics: [orders]}, decode: json, types: {item: string, units: int, at: timestamp}, time: {field: at, lateness: 0s}}
 `
 
-const lookupInYAML = ordersInYAML + `  prices: {kafka: {topics: [prices]}, decode: json, types: {item: string, cents: int}}
+const lookupInYAML = topicOrdersInYAML + `  prices: {kafka: {topics: [prices]}, decode: json, types: {item: string, cents: int}}
 states:
   current: {latest: {from: prices, key: item}}
 streams:
@@ -27,8 +27,8 @@ streams:
 
 const soldInYAML = "  sold: {from: orders, steps: [{aggregate: {total: sum(units)}}]}\n"
 
-func sellAtTwoPrices(t *testing.T) *shop {
-	s := newShop(t, "shop.yaml", lookupInYAML)
+func sellAtTwoPrices(t *testing.T) *topicShop {
+	s := newTopicShop(t, "shop.yaml", lookupInYAML)
 	s.send("prices", "jam", `{"item":"jam","cents":3}`) // compaction leaves the first offset
 	for _, cents := range []int{500, 7} {
 		s.price(cents)
@@ -62,7 +62,7 @@ func TestACompactedTableIsPartialInput(t *testing.T) {
 }
 
 func TestARefusalListsEachLossOnce(t *testing.T) {
-	s := newShop(t, "shop.sql", tablesInSQL+countInSQL)
+	s := newTopicShop(t, "shop.sql", tablesInSQL+countInSQL)
 	s.loseHalfAWindow()
 	_, refusal, _ := s.execute("migrate", "--rebuild", "counted")
 	cause, _, _ := strings.Cut(refusal, "Undo the change")
@@ -90,7 +90,7 @@ func TestARecreatedTopicConcernsOnlyItsReaders(t *testing.T) {
 }
 
 func windowsInYAML(window, aggregates string) string {
-	return ordersInYAML + fmt.Sprintf(`streams:
+	return topicOrdersInYAML + fmt.Sprintf(`streams:
   hourly: {from: orders, steps: [{window: {%s}}, {aggregate: {%s}}]}
 sinks:
   out: {from: hourly, file: {dir: out}}
@@ -104,7 +104,7 @@ const hourlyInSQL = tablesInSQL + `CREATE MATERIALIZED VIEW hourly AS
 const countInSQL = "CREATE MATERIALIZED VIEW counted AS SELECT count(*) AS n FROM orders;\n"
 
 // loseHalfAWindow leaves a window of 110 units open, of which the topic has only 10.
-func (s *shop) loseHalfAWindow() {
+func (s *topicShop) loseHalfAWindow() {
 	s.order("09:10", 100)
 	s.run()
 	s.order("09:20", 10)
@@ -113,7 +113,7 @@ func (s *shop) loseHalfAWindow() {
 }
 
 // closeTwoWindows adds a unit to that window, and 5 to a later one.
-func (s *shop) closeTwoWindows() {
+func (s *topicShop) closeTwoWindows() {
 	s.order("09:30", 1)
 	s.run()
 	s.order("11:00", 5)
@@ -135,7 +135,7 @@ func TestAnIncompleteWindowIsKeptOrWithheld(t *testing.T) {
 		"empty":      {"tumbling: 1h", more, []string{"--start-empty", "hourly"}, []int{5}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newShop(t, "shop.yaml", windowsInYAML(c.window, same))
+			s := newTopicShop(t, "shop.yaml", windowsInYAML(c.window, same))
 			s.loseHalfAWindow()
 			s.write(windowsInYAML(c.window, c.aggregates))
 			says(t, s.do("migrate", c.flags...), "the windows that began by 2020-01-01T09:")
@@ -152,7 +152,7 @@ func TestAViewHasNoIncompleteWindow(t *testing.T) {
 		"empty":      "SET migration.start_empty = 'hourly';",
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newShop(t, "shop.sql", tablesInSQL+countInSQL)
+			s := newTopicShop(t, "shop.sql", tablesInSQL+countInSQL)
 			s.loseHalfAWindow()
 			text := "SET migration.name = 'add';" + decision + hourlyInSQL + countInSQL
 			s.write(text)
@@ -170,7 +170,7 @@ func TestAViewHasNoIncompleteWindow(t *testing.T) {
 
 // The ledger knows only the latest event time of the one batch.
 func TestExpiryWithinABatchSparesLaterWindows(t *testing.T) {
-	s := newShop(t, "shop.sql", tablesInSQL+countInSQL)
+	s := newTopicShop(t, "shop.sql", tablesInSQL+countInSQL)
 	for i, at := range []string{"09:10", "09:20", "10:10", "11:10"} {
 		s.order(at, 1<<i)
 	}
@@ -183,8 +183,8 @@ func TestExpiryWithinABatchSparesLaterWindows(t *testing.T) {
 }
 
 func TestAMarkLastsUntilACompleteRebuild(t *testing.T) {
-	text := ordersInYAML + "streams:\n  sold: {from: orders, steps: [{filter: units > 0}, {aggregate: {total: sum(units)}}]}\n"
-	s := newShop(t, "shop.yaml", text)
+	text := topicOrdersInYAML + "streams:\n  sold: {from: orders, steps: [{filter: units > 0}, {aggregate: {total: sum(units)}}]}\n"
+	s := newTopicShop(t, "shop.yaml", text)
 	s.order("09:00", 1)
 	s.run()
 	text = strings.Replace(text, "> 0", "> 1", 1)

@@ -23,15 +23,15 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// shop is a pipeline file over the topics orders and prices.
-type shop struct {
+// topicShop is a pipeline file over the topics orders and prices.
+type topicShop struct {
 	t         *testing.T
 	kafka     *kfake.Cluster
 	dir, file string
 }
 
-func newShop(t *testing.T, file, text string) *shop {
-	s := &shop{t: t, kafka: must(kfake.NewCluster(kfake.NumBrokers(1))), dir: t.TempDir()}
+func newTopicShop(t *testing.T, file, text string) *topicShop {
+	s := &topicShop{t: t, kafka: must(kfake.NewCluster(kfake.NumBrokers(1))), dir: t.TempDir()}
 	t.Cleanup(s.kafka.Close)
 	s.file = filepath.Join(s.dir, file)
 	must(0, s.kafka.CreateTopic("orders", 1, nil))
@@ -40,26 +40,26 @@ func newShop(t *testing.T, file, text string) *shop {
 	return s
 }
 
-func (s *shop) write(text string) {
+func (s *topicShop) write(text string) {
 	must(0, os.WriteFile(s.file, []byte(strings.ReplaceAll(text, "BROKER", s.kafka.ListenAddrs()[0])), 0o600))
 }
 
-func (s *shop) send(topic, key, value string) {
+func (s *topicShop) send(topic, key, value string) {
 	client := must(kgo.NewClient(kgo.SeedBrokers(s.kafka.ListenAddrs()...)))
 	defer client.Close()
 	must(0, client.ProduceSync(s.t.Context(), &kgo.Record{Topic: topic, Key: []byte(key), Value: []byte(value)}).FirstErr())
 }
 
 // order sends an order with an event time such as 09:30.
-func (s *shop) order(at string, units int) {
+func (s *topicShop) order(at string, units int) {
 	s.send("orders", "tea", fmt.Sprintf(`{"item":"tea","units":%d,"at":"2020-01-01T%s:00Z"}`, units, at))
 }
 
-func (s *shop) price(cents int) {
+func (s *topicShop) price(cents int) {
 	s.send("prices", "tea", fmt.Sprintf(`{"item":"tea","cents":%d}`, cents))
 }
 
-func (s *shop) execute(command string, args ...string) (stdout, stderr string, status int) {
+func (s *topicShop) execute(command string, args ...string) (stdout, stderr string, status int) {
 	var out, log bytes.Buffer
 	all := slices.Concat(strings.Fields(command), []string{s.file, "--data", filepath.Join(s.dir, "data")}, args)
 	status = daemon.Execute(s.t.Context(), all, &out, &log)
@@ -67,7 +67,7 @@ func (s *shop) execute(command string, args ...string) (stdout, stderr string, s
 }
 
 // do runs a command that must succeed, and returns its messages.
-func (s *shop) do(command string, args ...string) string {
+func (s *topicShop) do(command string, args ...string) string {
 	s.t.Helper()
 	_, stderr, status := s.execute(command, args...)
 	if status != 0 {
@@ -76,13 +76,13 @@ func (s *shop) do(command string, args ...string) string {
 	return stderr
 }
 
-func (s *shop) run(args ...string) {
+func (s *topicShop) run(args ...string) {
 	s.t.Helper()
 	s.do("run", append(args, "--until", "caught-up", "--listen", "off")...)
 }
 
 // expect compares the rows of a query, separated by spaces.
-func (s *shop) expect(query, want string) {
+func (s *topicShop) expect(query, want string) {
 	s.t.Helper()
 	stdout, stderr, status := s.execute("query", "--sql", query, "--format", "csv")
 	_, rows, _ := strings.Cut(stdout, "\n")
@@ -91,13 +91,13 @@ func (s *shop) expect(query, want string) {
 	}
 }
 
-func (s *shop) expectMarks(want string) {
+func (s *topicShop) expectMarks(want string) {
 	s.t.Helper()
 	s.expect("SELECT name, history FROM tridentd.views WHERE as_written_since <= now() ORDER BY name", want)
 }
 
 // expectPublished compares the totals that the file sink has got.
-func (s *shop) expectPublished(want ...int) {
+func (s *topicShop) expectPublished(want ...int) {
 	s.t.Helper()
 	var got []int
 	for _, file := range must(filepath.Glob(filepath.Join(s.dir, "out", "*.jsonl"))) {

@@ -25,8 +25,8 @@ var groupings = map[string]string{
 	"windows": "SELECT window_start, k, %s FROM orders, tumble(at, interval '7 minutes') GROUP BY window_start, k",
 }
 
-// version is one version of the view totals.
-type version struct {
+// layoutVersion is one version of the view totals.
+type layoutVersion struct {
 	// aggregates is empty if they stay the same. One that is followed by @N counts from round N on.
 	aggregates string
 	// replace has pairs of texts to replace in the file.
@@ -37,7 +37,7 @@ type version struct {
 var since = regexp.MustCompile(`@(\d)`)
 
 // runVersions runs a round with each version. judged replaces the last aggregates for the judge, unless it is empty.
-func runVersions(t *testing.T, grouping, judged string, versions ...version) {
+func runVersions(t *testing.T, grouping, judged string, versions ...layoutVersion) {
 	t.Helper()
 	var aggregates string
 	var replacer *strings.Replacer
@@ -63,7 +63,7 @@ func runVersions(t *testing.T, grouping, judged string, versions ...version) {
 	j.equals(strings.ReplaceAll(judge, " NOT NULL", ""), "totals", "overall")
 }
 
-const total = "sum(x) AS total"
+const sumOfX = "sum(x) AS total"
 
 var gapNotNull = []string{"gap int", "gap int NOT NULL"}
 
@@ -72,78 +72,78 @@ var wider = []string{
 }
 
 var sqlEdits = map[string]struct {
-	versions []version
+	versions []layoutVersion
 	judged   string
 }{
-	"an added mean has its own count": {versions: []version{
-		{aggregates: total + ", count(*) AS n"},
-		{aggregates: "avg(y)@1 AS mean, count(*) AS n, " + total, accept: true},
+	"an added mean has its own count": {versions: []layoutVersion{
+		{aggregates: sumOfX + ", count(*) AS n"},
+		{aggregates: "avg(y)@1 AS mean, count(*) AS n, " + sumOfX, accept: true},
 		{},
-		{aggregates: "avg(y)@1 AS renamed, " + total, accept: true},
+		{aggregates: "avg(y)@1 AS renamed, " + sumOfX, accept: true},
 	}},
-	"a later mean shares no earlier sum": {versions: []version{
-		{aggregates: total},
-		{aggregates: total + ", count(*)@1 AS n", accept: true},
-		{aggregates: total + ", count(*)@1 AS n, avg(x)@2 AS mean", accept: true},
+	"a later mean shares no earlier sum": {versions: []layoutVersion{
+		{aggregates: sumOfX},
+		{aggregates: sumOfX + ", count(*)@1 AS n", accept: true},
+		{aggregates: sumOfX + ", count(*)@1 AS n, avg(x)@2 AS mean", accept: true},
 	}},
-	"distinct counts": {versions: []version{
-		{aggregates: "count(DISTINCT note) AS a, " + total},
-		{aggregates: total, accept: true},
-		{aggregates: total + ", count(DISTINCT y)@2 AS b, count(DISTINCT note)@2 AS a", accept: true},
-		{aggregates: total + ", count(DISTINCT y)@2 AS b", accept: true},
+	"distinct counts": {versions: []layoutVersion{
+		{aggregates: "count(DISTINCT note) AS a, " + sumOfX},
+		{aggregates: sumOfX, accept: true},
+		{aggregates: sumOfX + ", count(DISTINCT y)@2 AS b, count(DISTINCT note)@2 AS a", accept: true},
+		{aggregates: sumOfX + ", count(DISTINCT y)@2 AS b", accept: true},
 	}},
 	"an expression": {
-		versions: []version{
-			{aggregates: total + ", avg(x) AS mean, sum(y) AS more"},
-			{aggregates: total + ", avg(x * 2) AS mean, sum(y) + coalesce(sum(k), 0) AS more", accept: true},
+		versions: []layoutVersion{
+			{aggregates: sumOfX + ", avg(x) AS mean, sum(y) AS more"},
+			{aggregates: sumOfX + ", avg(x * 2) AS mean, sum(y) + coalesce(sum(k), 0) AS more", accept: true},
 		},
-		judged: total + ", avg(x * (round + 1)) AS mean, sum(y + k * round) AS more",
+		judged: sumOfX + ", avg(x * (round + 1)) AS mean, sum(y + k * round) AS more",
 	},
-	"wider types": {versions: []version{
-		{aggregates: total + ", avg(x / 3 + k) AS mean, sum(price) AS paid, min(size) AS low, max(size) AS high, max(note) AS z"},
+	"wider types": {versions: []layoutVersion{
+		{aggregates: sumOfX + ", avg(x / 3 + k) AS mean, sum(price) AS paid, min(size) AS low, max(size) AS high, max(note) AS z"},
 		{replace: wider},
 	}},
-	"a label between others": {versions: []version{
-		{aggregates: total + ", max(size) AS high, count(*) FILTER (WHERE size = 'l') AS n", replace: []string{"'m', ", ""}},
+	"a label between others": {versions: []layoutVersion{
+		{aggregates: sumOfX + ", max(size) AS high, count(*) FILTER (WHERE size = 'l') AS n", replace: []string{"'m', ", ""}},
 		{replace: []string{"'m', ", "'xm', 'm', "}},
 	}},
-	"integers become numerics": {versions: []version{
-		{aggregates: total + ", min(x) AS low"},
+	"integers become numerics": {versions: []layoutVersion{
+		{aggregates: sumOfX + ", min(x) AS low"},
 		{replace: []string{"k int, x int", "k numeric(20), x numeric(20)"}},
 	}},
-	"integers become numerics of any scale": {versions: []version{
-		{aggregates: total + ", avg(x) AS mean, min(x) AS low"},
+	"integers become numerics of any scale": {versions: []layoutVersion{
+		{aggregates: sumOfX + ", avg(x) AS mean, min(x) AS low"},
 		{replace: []string{"x int", "x numeric"}},
 	}},
 	"another scale": {
-		versions: []version{{aggregates: total + ", sum(price) AS paid"}, {replace: []string{"(8,2)", "(9,3)"}, accept: true}},
-		judged:   total + ", sum(CASE round WHEN 0 THEN round(price, 2) ELSE price END::numeric(9,3)) AS paid",
+		versions: []layoutVersion{{aggregates: sumOfX + ", sum(price) AS paid"}, {replace: []string{"(8,2)", "(9,3)"}, accept: true}},
+		judged:   sumOfX + ", sum(CASE round WHEN 0 THEN round(price, 2) ELSE price END::numeric(9,3)) AS paid",
 	},
-	"NOT NULL is added": {versions: []version{
-		{aggregates: total + ", count(*) AS n, count(gap) AS known, avg(gap) AS mean"},
+	"NOT NULL is added": {versions: []layoutVersion{
+		{aggregates: sumOfX + ", count(*) AS n, count(gap) AS known, avg(gap) AS mean"},
 		{replace: gapNotNull, accept: true},
 		{},
 	}},
-	"a count that has skipped nulls is not count(*)": {versions: []version{
-		{aggregates: total + ", count(gap) AS known"},
+	"a count that has skipped nulls is not count(*)": {versions: []layoutVersion{
+		{aggregates: sumOfX + ", count(gap) AS known"},
 		{replace: gapNotNull, accept: true},
-		{aggregates: total + ", count(gap) AS known, count(*)@2 AS n, avg(x)@2 AS mean", replace: gapNotNull, accept: true},
+		{aggregates: sumOfX + ", count(gap) AS known, count(*)@2 AS n, avg(x)@2 AS mean", replace: gapNotNull, accept: true},
 	}},
-	"NOT NULL is dropped": {versions: []version{
-		{aggregates: total + ", count(*) AS n, avg(hole) AS mean", replace: []string{"hole int", "hole int NOT NULL"}},
+	"NOT NULL is dropped": {versions: []layoutVersion{
+		{aggregates: sumOfX + ", count(*) AS n, avg(hole) AS mean", replace: []string{"hole int", "hole int NOT NULL"}},
 		{},
 	}},
 	"skipped records stay skipped": {
-		versions: []version{
+		versions: []layoutVersion{
 			{aggregates: "sum(coalesce(gap, 5)) AS total", replace: slices.Concat(gapNotNull, skips)},
 			{replace: skips},
 		},
 		judged: "sum(gap) AS total",
 	},
-	"next to a median": {versions: []version{
-		{aggregates: total + ", min(y) AS low, max(note) AS z, percentile_disc(0.5) WITHIN GROUP (ORDER BY y) AS median"},
+	"next to a median": {versions: []layoutVersion{
+		{aggregates: sumOfX + ", min(y) AS low, max(note) AS z, percentile_disc(0.5) WITHIN GROUP (ORDER BY y) AS median"},
 		{
-			aggregates: total + ", max(note) AS z, percentile_disc(0.5) WITHIN GROUP (ORDER BY y) AS median, avg(y)@1 AS mean",
+			aggregates: sumOfX + ", max(note) AS z, percentile_disc(0.5) WITHIN GROUP (ORDER BY y) AS median, avg(y)@1 AS mean",
 			replace:    wider, accept: true,
 		},
 	}},
@@ -169,18 +169,18 @@ func TestEditsInSQL(t *testing.T) {
 // A median needs another operator than the other aggregates do.
 func TestMedianComesAndGoes(t *testing.T) {
 	t.Parallel()
-	const others = total + ", count(*) AS n, max(y) AS high, avg(y::float8) AS mean"
-	added := version{aggregates: others + ", percentile_disc(0.5) WITHIN GROUP (ORDER BY y)@1 AS median", accept: true}
-	runVersions(t, groupings["groups"], "", version{aggregates: others}, added)
-	runVersions(t, groupings["groups"], "", version{aggregates: others}, added, version{aggregates: others, accept: true})
+	const others = sumOfX + ", count(*) AS n, max(y) AS high, avg(y::float8) AS mean"
+	added := layoutVersion{aggregates: others + ", percentile_disc(0.5) WITHIN GROUP (ORDER BY y)@1 AS median", accept: true}
+	runVersions(t, groupings["groups"], "", layoutVersion{aggregates: others}, added)
+	runVersions(t, groupings["groups"], "", layoutVersion{aggregates: others}, added, layoutVersion{aggregates: others, accept: true})
 }
 
 func TestColumnsOfAViewWithoutGroups(t *testing.T) {
 	t.Parallel()
 	runVersions(t, "SELECT %s FROM orders", "size, CASE WHEN round > 1 THEN y END AS y, k AS total",
-		version{aggregates: "k AS total, size"},
-		version{replace: []string{"k int", "k numeric(12)"}},
-		version{aggregates: "size, y, k AS total", replace: []string{"k int", "k numeric(12)"}, accept: true})
+		layoutVersion{aggregates: "k AS total, size"},
+		layoutVersion{replace: []string{"k int", "k numeric(12)"}},
+		layoutVersion{aggregates: "size, y, k AS total", replace: []string{"k int", "k numeric(12)"}, accept: true})
 }
 
 func TestWiderTypeThatChangesAnExpression(t *testing.T) {
@@ -188,8 +188,8 @@ func TestWiderTypeThatChangesAnExpression(t *testing.T) {
 	for _, c := range []struct{ aggregates, old, edited string }{
 		{"sum(x / 2) AS total", "x int", "x numeric(20)"},
 		{"sum(x << 30) AS total", "x int", "x bigint"},
-		{total, "x int", "x smallint"},
-		{total + ", max(size) AS high", "'s', 'm', 'l'", "'l', 'm', 's'"},
+		{sumOfX, "x int", "x smallint"},
+		{sumOfX + ", max(size) AS high", "'s', 'm', 'l'", "'l', 'm', 's'"},
 	} {
 		text := fmt.Sprintf(sqlPipeline, fmt.Sprintf(groupings["groups"], c.aggregates))
 		j := newJob(t, "shop.sql", text)
@@ -202,7 +202,7 @@ func TestWiderTypeThatChangesAnExpression(t *testing.T) {
 
 func TestWiderColumnsOfATable(t *testing.T) {
 	t.Parallel()
-	text := fmt.Sprintf(sqlPipeline, fmt.Sprintf(groupings["groups"], total+", avg(y) AS mean, sum(price) AS paid, max(size) AS z"))
+	text := fmt.Sprintf(sqlPipeline, fmt.Sprintf(groupings["groups"], sumOfX+", avg(y) AS mean, sum(price) AS paid, max(size) AS z"))
 	text = strings.NewReplacer("round int", "id int PRIMARY KEY", ", event_time = 'at', lateness = '0s'", "").Replace(text)
 	j := newJob(t, "shop.sql", text)
 	j.run()

@@ -15,16 +15,16 @@ const (
 )
 
 var (
-	revenue = view("revenue", totals)
-	overall = view("overall", "SELECT sum(total) FROM revenue")
+	revenueView = view("revenue", totals)
+	overall     = view("overall", "SELECT sum(total) FROM revenue")
 )
 
 // openShop returns a shop in which a has bought for 500, and b for 20.
-func openShop(t *testing.T, statements ...string) *shop {
+func openShop(t *testing.T, statements ...string) *fileShop {
 	t.Helper()
 	t.Parallel()
-	s := newShop(t, statements...)
-	s.sell(order{"a", 500, 0}, order{"b", 20, 0})
+	s := newFileShop(t, statements...)
+	s.sell(sale{"a", 500, 0}, sale{"b", 20, 0})
 	return s
 }
 
@@ -37,10 +37,10 @@ func TestEditsThatNeedNoDecision(t *testing.T) {
 		"unused column":  {"id int,", "note text,", "revenue", "a,507,2 b,21,2", "528"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := openShop(t, revenue, overall)
+			s := openShop(t, revenueView, overall)
 			s.edit(c.old, c.with)
 			s.must("migrate")
-			s.sell(order{"a", 7, 1}, order{"b", 1, 1})
+			s.sell(sale{"a", 7, 1}, sale{"b", 1, 1})
 			s.expect("TABLE "+c.view, strings.Fields(c.rows)...)
 			s.expect("TABLE overall", c.sum)
 		})
@@ -48,17 +48,17 @@ func TestEditsThatNeedNoDecision(t *testing.T) {
 }
 
 func TestARemovedAggregateNeedsAccept(t *testing.T) {
-	s := openShop(t, revenue, overall)
+	s := openShop(t, revenueView, overall)
 	s.edit(", count(*) AS n", "")
 	s.refuses("--accept")
 	s.must("migrate", "--accept")
-	s.sell(order{"a", 7, 1}, order{"b", 1, 1})
+	s.sell(sale{"a", 7, 1}, sale{"b", 1, 1})
 	s.expect("TABLE revenue", "a,507", "b,21")
 	s.expect("TABLE overall", "528")
 }
 
 func TestDroppedOperatorOfAReaderLeavesItsInput(t *testing.T) {
-	s := openShop(t, revenue, overall)
+	s := openShop(t, revenueView, overall)
 	s.edit(", count(*) AS n", "")
 	s.edit("sum(total)", "max(total)")
 	s.must("migrate", "--accept")
@@ -66,17 +66,17 @@ func TestDroppedOperatorOfAReaderLeavesItsInput(t *testing.T) {
 }
 
 func TestExcludedKeyReturnsWithItsTotal(t *testing.T) {
-	s := openShop(t, revenue)
+	s := openShop(t, revenueView)
 	s.edit("WHERE", "WHERE customer <> 'a' AND")
 	s.must("migrate")
 	s.text += overall
 	s.must("migrate")
-	s.sell(order{"a", 7, 1})
+	s.sell(sale{"a", 7, 1})
 	s.expect("TABLE overall", "20")
 	s.edit("<> 'a'", "NOT IN ('b', 'c')")
 	s.must("migrate")
 	s.expect("TABLE revenue", "a,507,2")
-	s.define(revenue, overall)
+	s.define(revenueView, overall)
 	s.must("migrate")
 	s.expect("TABLE overall", "527")
 }
@@ -85,7 +85,7 @@ func TestExcludedKeyStillGuardsAnExpression(t *testing.T) {
 	s := openShop(t, view("shares", "SELECT amount, sum(1000 / amount) FROM orders GROUP BY amount"))
 	s.edit("GROUP", "WHERE amount > 20 GROUP")
 	s.must("migrate", "--accept")
-	s.sell(order{"a", 0, 1}, order{"a", 500, 1})
+	s.sell(sale{"a", 0, 1}, sale{"a", 500, 1})
 	s.expect("TABLE shares", "500,4")
 }
 
@@ -105,7 +105,7 @@ func TestRemovedAggregateMayHaveRejectedRecords(t *testing.T) {
 			if isChanged := strings.Contains(plan, "from now on"); isChanged != (policy != "stop") {
 				t.Errorf("the plan is:\n%s", plan)
 			}
-			s.sell(order{"a", 0, 1})
+			s.sell(sale{"a", 0, 1})
 			s.expect("TABLE shares", "a,2", "b,1")
 		})
 	}
@@ -121,7 +121,7 @@ func TestAcceptedExpressionAndAggregateReachASink(t *testing.T) {
 	if _, err := db.ExecContext(t.Context(), "CREATE TABLE out (customer text NOT NULL PRIMARY KEY, total integer)"); err != nil {
 		t.Fatal(err)
 	}
-	s := openShop(t, revenue, overall,
+	s := openShop(t, revenueView, overall,
 		"CREATE TABLE out WITH (connector = 'sqlite', path = '"+path+"', table = 'out', key = 'customer') "+
 			"AS SELECT customer, total FROM revenue")
 	expectSink := func(want string) {
@@ -134,13 +134,13 @@ func TestAcceptedExpressionAndAggregateReachASink(t *testing.T) {
 	}
 	s.edit("AS n", "AS n, avg(fee)::int AS mean")
 	s.must("migrate", "--accept")
-	s.sell(order{"a", 7, 1})
+	s.sell(sale{"a", 7, 1})
 	s.expect("TABLE revenue", "a,507,2,1003", "b,20,1,")
 	expectSink("a507,b20")
 	s.edit("sum(amount)", "sum(2 * amount)")
 	s.edit("WHERE", "WHERE customer <> 'b' AND")
 	s.text += "SET migration.name = 'double'; SET migration.accept = true;"
-	s.sell(order{"a", 3, 1})
+	s.sell(sale{"a", 3, 1})
 	s.expect("TABLE revenue", "a,513,3,1004")
 	s.expect("TABLE overall", "513")
 	expectSink("a513")
@@ -152,7 +152,7 @@ func TestSharedOperatorIsCopied(t *testing.T) {
 			s := openShop(t, view("revenue", query), view("twin", query))
 			s.define(view("revenue", strings.Replace(query, "> 0", "> 5", 1)), view("twin", query))
 			s.must("migrate", "--accept")
-			s.sell(order{"a", 1, 0}, order{"a", 7, 0}, order{"a", 0, 2})
+			s.sell(sale{"a", 1, 0}, sale{"a", 7, 0}, sale{"a", 0, 2})
 			s.expect("SELECT customer, total FROM revenue", "a,507", "b,20")
 			s.expect("SELECT customer, total FROM twin", "a,508", "b,20")
 		})
@@ -161,7 +161,7 @@ func TestSharedOperatorIsCopied(t *testing.T) {
 
 func TestViewsDoNotShareAMixedHistory(t *testing.T) {
 	above := func(limit int) string { return strings.Replace(totals, "> 0", fmt.Sprint("> ", limit), 1) }
-	s := openShop(t, revenue, view("large", above(100)))
+	s := openShop(t, revenueView, view("large", above(100)))
 	s.edit("> 0", "> 50")
 	s.must("migrate", "--accept")
 	s.edit("> 100", "> 50")
@@ -170,7 +170,7 @@ func TestViewsDoNotShareAMixedHistory(t *testing.T) {
 	s.text += view("added", above(50)) + ";" + view("reader", "SELECT sum(l.total + r.total) FROM large l, revenue r")
 	s.refuses("--start-empty")
 	s.must("migrate", "--start-empty", "added")
-	s.sell(order{"a", 60, 1})
+	s.sell(sale{"a", 60, 1})
 	s.expect("TABLE revenue", "a,560,2", "b,20,1")
 	s.expect("TABLE large", "a,560,2")
 	s.expect("TABLE added", "a,60,1")
@@ -188,16 +188,16 @@ func TestAmbiguousPartsAreEditedOneAtATime(t *testing.T) {
 	s.must("migrate", "--accept")
 	s.define(parts("> 10", "< 10"))
 	s.must("migrate", "--accept")
-	s.sell(order{"a", 11, 1}, order{"b", 1, 1})
+	s.sell(sale{"a", 11, 1}, sale{"b", 1, 1})
 	s.expect("TABLE parts", "a,511,2", "b,21,2")
 }
 
 func TestOperatorOnUpdatingInputIsFilledAgain(t *testing.T) {
-	s := openShop(t, revenue, overall+" WHERE total > 100")
+	s := openShop(t, revenueView, overall+" WHERE total > 100")
 	s.edit("> 100", "> 10")
 	s.edit("> 0", "> 1")
 	s.must("migrate", "--accept")
-	s.sell(order{"b", 7, 1})
+	s.sell(sale{"b", 7, 1})
 	s.expect("TABLE overall", "527")
 }
 
@@ -209,7 +209,7 @@ func TestJoinCannotAcceptOtherRowsOfATable(t *testing.T) {
 
 func TestClosedWindowsStayInTheirView(t *testing.T) {
 	s := openShop(t, view("revenue", hourly), overall, "CREATE INDEX ON revenue (total)")
-	s.sell(order{"a", 7, 1000})
+	s.sell(sale{"a", 7, 1000})
 	s.edit(", count(*) AS n", "")
 	s.edit("total", "paid")
 	s.must("migrate", "--accept")
@@ -217,7 +217,7 @@ func TestClosedWindowsStayInTheirView(t *testing.T) {
 	s.must("migrate")
 	s.edit("AS paid", "AS paid, min(amount) AS low")
 	s.must("migrate", "--accept")
-	s.sell(order{"a", 9, 1000}, order{"a", 1, 1002})
+	s.sell(sale{"a", 9, 1000}, sale{"a", 1, 1002})
 	s.expect("SELECT customer, paid, low FROM income", "a,16,9", "a,500,", "b,20,")
 	s.expect("SELECT customer, low FROM income WHERE paid = 500", "a,")
 	s.expect("TABLE overall", "536")
@@ -233,14 +233,14 @@ func TestRemovedViewReturns(t *testing.T) {
 			s.must("migrate")
 			s.text = whole
 			s.must("migrate")
-			s.sell(order{"a", 7, 0})
+			s.sell(sale{"a", 7, 0})
 			s.define(other)
-			s.sell(order{"a", 1000, 1})
+			s.sell(sale{"a", 1000, 1})
 			s.text = whole
 			s.refuses("--accept")
 			s.edit("> 0", "> 1")
 			s.must("migrate", "--accept", "--accept-loss", "revenue", "--accept-loss", "overall")
-			s.sell(order{"a", 3, 2}, order{"a", 1, 4})
+			s.sell(sale{"a", 3, 2}, sale{"a", 1, 4})
 			s.expect("SELECT customer, sum(total) FROM revenue GROUP BY 1", "a,510", "b,20")
 			s.expect("TABLE overall", "530")
 		})
@@ -257,7 +257,7 @@ func TestEditBelowManyViews(t *testing.T) {
 	s := openShop(t, views...)
 	s.edit("amount > 0", "amount > 5 AND customer <> 'b'")
 	s.must("migrate", "--accept")
-	s.sell(order{"a", 7, 1}, order{"a", 1, 1})
+	s.sell(sale{"a", 7, 1}, sale{"a", 1, 1})
 	s.expect("TABLE v7", fmt.Sprint("a,", 507<<7))
 }
 
@@ -273,9 +273,9 @@ func TestADeclaredAcceptLeavesAnAutomaticFillAsItIs(t *testing.T) {
 		"flag":          {flags: []string{"--accept"}, want: "a,7"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newShop(t, revenue)
+			s := newFileShop(t, revenueView)
 			if c.expired {
-				s.sell(order{"a", 7, 0})
+				s.sell(sale{"a", 7, 0})
 			} else {
 				s.write("orders-0.jsonl", `{"id":1,"customer":"a","amount":7,"fee":1,"least":0,"at":"2024-01-01T00:00:00Z"}`+"\n")
 				s.must("run", "--until", "caught-up", "--listen", "off")

@@ -15,9 +15,9 @@ CREATE TABLE sales (shop int, amount int) WITH (connector = 'file', paths = 'sal
 )
 
 // soldBefore runs a pipeline over two sales. One is of the last shop in the table, and the other of none.
-func soldBefore(t *testing.T, text string) *shop {
+func soldBefore(t *testing.T, text string) *fileShop {
 	t.Parallel()
-	s := &shop{t: t, dir: t.TempDir(), text: text}
+	s := &fileShop{t: t, dir: t.TempDir(), text: text}
 	s.deliver("shops", "id", "1", "2", "3", "4", "5", "6", "7")
 	s.deliver("sales", "shop,amount", "7,1", "9,10")
 	s.catchUp()
@@ -72,20 +72,20 @@ func TestLookupInATableThatWasLoadedFirstIsFilledAutomatically(t *testing.T) {
 }
 
 func TestOrderedViewCanStartEmpty(t *testing.T) {
-	s := openShop(t, revenue)
+	s := openShop(t, revenueView)
 	s.text += view("amounts", "SELECT customer FROM orders ORDER BY amount")
 	s.must("migrate", "--start-empty", "amounts")
-	s.sell(order{"c", 7, 1})
+	s.sell(sale{"c", 7, 1})
 	s.expect("TABLE amounts", "c")
 }
 
 func TestStreamRemembersItsKeysWhenItsOnlyViewStartsAgain(t *testing.T) {
 	for _, flags := range []string{"--start-empty revenue", "--rebuild revenue --from-input"} {
 		t.Run(flags, func(t *testing.T) {
-			s := deduplicatingShop(t, revenue)
+			s := deduplicatingShop(t, revenueView)
 			s.write("orders-.jsonl", "") // a numbered name would belong before the files that have been read
 			s.must("migrate", strings.Fields(flags)...)
-			s.sellAgain(order{"b", 20, 0}, order{"a", 7, 1})
+			s.sellAgain(sale{"b", 20, 0}, sale{"a", 7, 1})
 			s.expect("TABLE revenue", "a,7,1")
 		})
 	}

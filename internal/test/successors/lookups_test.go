@@ -12,17 +12,17 @@ const (
 )
 
 // deduplicatingShop is like openShop, with dedupByID.
-func deduplicatingShop(t *testing.T, statements ...string) *shop {
+func deduplicatingShop(t *testing.T, statements ...string) *fileShop {
 	t.Helper()
 	t.Parallel()
-	s := newShop(t, statements...)
+	s := newFileShop(t, statements...)
 	s.edit("event_time", dedupByID+"event_time")
-	s.sell(order{"a", 500, 0}, order{"b", 20, 0})
+	s.sell(sale{"a", 500, 0}, sale{"b", 20, 0})
 	return s
 }
 
 // sellAgain is sell, and gives the first order the ID of the latest one.
-func (s *shop) sellAgain(orders ...order) {
+func (s *fileShop) sellAgain(orders ...sale) {
 	s.t.Helper()
 	s.sold--
 	s.sell(orders...)
@@ -49,32 +49,32 @@ func TestEditsAfterADedupAndALookup(t *testing.T) {
 			s.must("migrate", strings.Fields(c.flag)...)
 			s.settle("a", "west")
 			s.sell() // within one run, the orders could be read first
-			s.sellAgain(order{"b", 2, 1}, order{"a", 7, 1})
+			s.sellAgain(sale{"b", 2, 1}, sale{"a", 7, 1})
 			s.expect("SELECT region, total FROM regions", strings.Fields(c.rows)...)
 		})
 	}
 }
 
 func TestAddedDedupAndLookupApplyFromNowOn(t *testing.T) {
-	s := openShop(t, revenue)
+	s := openShop(t, revenueView)
 	s.edit("event_time", dedupByID+"event_time")
 	s.edit(" FROM orders", withRegions)
 	s.refuses("--accept")
 	s.must("migrate", "--accept", "--accept-loss", "revenue") // a duplicate of an earlier order would pass
-	s.sell(order{"unknown", 1, 1}, order{"a", 7, 1})
-	s.sellAgain(order{"a", 7, 1})
+	s.sell(sale{"unknown", 1, 1}, sale{"a", 7, 1})
+	s.sellAgain(sale{"a", 7, 1})
 	s.expect("TABLE revenue", "a,507,2", "b,20,1")
 }
 
 func TestAnAddedLookupCanBeRolledBack(t *testing.T) {
-	s := openShop(t, revenue)
+	s := openShop(t, revenueView)
 	s.edit(" FROM orders", withRegions)
 	s.must("migrate", "--accept")
-	s.sell(order{"unknown", 1, 1}, order{"a", 7, 1})
+	s.sell(sale{"unknown", 1, 1}, sale{"a", 7, 1})
 	s.edit(withRegions, " FROM orders")
 	s.refuses("--accept")
 	s.must("migrate", "--accept")
-	s.sell(order{"unknown", 2, 1})
+	s.sell(sale{"unknown", 2, 1})
 	s.expect("TABLE revenue", "a,507,2", "b,20,1", "unknown,2,1")
 }
 
@@ -89,20 +89,20 @@ func TestRemovingAnAsOfLookupWouldLoseItsWaitingRows(t *testing.T) {
 }
 
 func TestRenamedStreamRemembersItsKeys(t *testing.T) {
-	s := deduplicatingShop(t, revenue)
+	s := deduplicatingShop(t, revenueView)
 	s.edit("orders ", "sales ")
 	s.must("migrate", "--rename", "orders=sales")
-	s.sellAgain(order{"b", 20, 0}, order{"a", 7, 1})
+	s.sellAgain(sale{"b", 20, 0}, sale{"a", 7, 1})
 	s.expect("TABLE revenue", "a,507,2", "b,20,1")
 }
 
 func TestRenamedStreamRemembersItsKeysIfAReaderIsRefilled(t *testing.T) {
-	s := deduplicatingShop(t, revenue, view("overall", "SELECT sum(total) AS total FROM revenue"))
+	s := deduplicatingShop(t, revenueView, view("overall", "SELECT sum(total) AS total FROM revenue"))
 	s.edit("orders ", "sales ")
 	s.edit("sum(total) AS total FROM revenue", "max(total) AS total FROM revenue; "+
 		"SET migration.name = 'sales'; SET migration.rename = 'orders=sales'; SET migration.accept = true")
 	s.must("migrate")
-	s.sellAgain(order{"b", 20, 0}, order{"a", 7, 1})
+	s.sellAgain(sale{"b", 20, 0}, sale{"a", 7, 1})
 	s.expect("TABLE revenue", "a,507,2", "b,20,1")
 }
 
@@ -119,12 +119,12 @@ func TestEditOfAViewThatIsLookedUp(t *testing.T) {
 	s.edit("'south'", "'north'")
 	s.refuses("--accept")
 	s.must("migrate", "--accept")
-	s.sell(order{"a", 7, 1}, order{"b", 1, 1})
+	s.sell(sale{"a", 7, 1}, sale{"b", 1, 1})
 	s.expect("TABLE regions", "north,500,1", "south,1,1")
 }
 
 func TestNewLookupNeedsThePast(t *testing.T) {
-	s := openShop(t, revenue)
+	s := openShop(t, revenueView)
 	s.text += view("regions", byRegion)
 	s.refuses("regions")
 }

@@ -36,12 +36,12 @@ func TestEachOperatorAppliesAnAcceptedFilterFromThenOn(t *testing.T) {
 			from := func(limit string) string {
 				return strings.ReplaceAll(query, "$o", "(SELECT * FROM orders WHERE amount >= "+limit+")")
 			}
-			s := newShop(t, view("edited", from("1")), view("model", from("least")), view("reader", "SELECT count(*) FROM edited"))
+			s := newFileShop(t, view("edited", from("1")), view("model", from("least")), view("reader", "SELECT count(*) FROM edited"))
 			s.least = 1
 			hour := 0
 			sell := func() {
 				t.Helper()
-				s.sell(order{"a", 2, hour}, order{"b", 9, hour}, order{"a", 7, hour + 1}, order{"b", 3, hour + 3}, order{"a", 8, hour + 3})
+				s.sell(sale{"a", 2, hour}, sale{"b", 9, hour}, sale{"a", 7, hour + 1}, sale{"b", 3, hour + 3}, sale{"a", 8, hour + 3})
 				hour += 3
 				want := s.rows("TABLE model")
 				if len(want) == 0 {
@@ -70,18 +70,18 @@ func TestEachOperatorAppliesAnAcceptedFilterFromThenOn(t *testing.T) {
 
 // So many open sessions of one key are rows of an index.
 func TestManyOpenSessionsSurviveARemovedAggregate(t *testing.T) {
-	s := newShop(t, view("visits", `SELECT customer, began, sum(fee) f, sum(amount) a FROM
+	s := newFileShop(t, view("visits", `SELECT customer, began, sum(fee) f, sum(amount) a FROM
 		(SELECT *, session_start(at, interval '30 minutes') OVER (PARTITION BY customer) began FROM orders) s GROUP BY 1, 2`))
 	s.edit("lateness = '0s'", "lateness = '1000h'")
-	var orders []order
+	var orders []sale
 	for hour := range 400 {
-		orders = append(orders, order{"a", 3, hour})
+		orders = append(orders, sale{"a", 3, hour})
 	}
 	s.sell(orders...)
 	s.edit("sum(fee) f, ", "")
 	s.must("migrate", "--accept")
 	s.sell(orders[:100]...)
-	s.sell(order{"b", 1, 1400})
-	s.sell(order{"b", 1, 1400})
+	s.sell(sale{"b", 1, 1400})
+	s.sell(sale{"b", 1, 1400})
 	s.expect("SELECT a, count(*) FROM visits WHERE customer = 'a' GROUP BY a", "3,300", "6,100")
 }

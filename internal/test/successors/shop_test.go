@@ -19,8 +19,8 @@ CREATE TABLE customers (name text PRIMARY KEY, region text)
 	WITH (connector = 'file', paths = 'customers-*.jsonl', format = 'json');
 `
 
-// shop is a pipeline over those tables.
-type shop struct {
+// fileShop is a pipeline over those tables.
+type fileShop struct {
 	t           *testing.T
 	dir         string
 	text        string
@@ -28,13 +28,13 @@ type shop struct {
 	least       int // the column least of the next orders
 }
 
-type order struct {
+type sale struct {
 	customer     string
 	amount, hour int
 }
 
-func newShop(t *testing.T, statements ...string) *shop {
-	s := &shop{t: t, dir: t.TempDir()}
+func newFileShop(t *testing.T, statements ...string) *fileShop {
+	s := &fileShop{t: t, dir: t.TempDir()}
 	s.define(statements...)
 	s.settle("a", "north", "b", "south")
 	return s
@@ -42,7 +42,7 @@ func newShop(t *testing.T, statements ...string) *shop {
 
 func view(name, query string) string { return "CREATE MATERIALIZED VIEW " + name + " AS " + query }
 
-func (s *shop) write(name, text string) (path string) {
+func (s *fileShop) write(name, text string) (path string) {
 	path = filepath.Join(s.dir, name)
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		s.t.Fatal(err)
@@ -50,12 +50,12 @@ func (s *shop) write(name, text string) (path string) {
 	return path
 }
 
-func (s *shop) define(statements ...string) {
+func (s *fileShop) define(statements ...string) {
 	s.text = tables + strings.Join(statements, ";\n") + ";\n"
 }
 
 // edit replaces each occurrence of a text.
-func (s *shop) edit(old, with string) {
+func (s *fileShop) edit(old, with string) {
 	s.t.Helper()
 	if !strings.Contains(s.text, old) {
 		s.t.Fatalf("the pipeline lacks %q", old)
@@ -63,14 +63,14 @@ func (s *shop) edit(old, with string) {
 	s.text = strings.ReplaceAll(s.text, old, with)
 }
 
-func (s *shop) execute(command string, args ...string) (status int, out, errs string) {
+func (s *fileShop) execute(command string, args ...string) (status int, out, errs string) {
 	var stdout, stderr strings.Builder
 	args = append([]string{command, s.write("shop.sql", s.text), "--data", filepath.Join(s.dir, "data")}, args...)
 	status = daemon.Execute(s.t.Context(), args, &stdout, &stderr)
 	return status, stdout.String(), stderr.String()
 }
 
-func (s *shop) must(command string, args ...string) string {
+func (s *fileShop) must(command string, args ...string) string {
 	s.t.Helper()
 	status, out, errs := s.execute(command, args...)
 	if status != 0 {
@@ -80,7 +80,7 @@ func (s *shop) must(command string, args ...string) string {
 }
 
 // refuses checks that a migration fails with a text.
-func (s *shop) refuses(text string, flags ...string) {
+func (s *fileShop) refuses(text string, flags ...string) {
 	s.t.Helper()
 	if status, out, errs := s.execute("migrate", flags...); status == 0 || !strings.Contains(errs, text) {
 		s.t.Fatalf("migrate %q exits with %d, and should fail with %q:\n%s%s", flags, status, text, out, errs)
@@ -88,7 +88,7 @@ func (s *shop) refuses(text string, flags ...string) {
 }
 
 // settle gives customers their regions, from the next run on.
-func (s *shop) settle(pairs ...string) {
+func (s *fileShop) settle(pairs ...string) {
 	var lines strings.Builder
 	for pair := range slices.Chunk(pairs, 2) {
 		fmt.Fprintf(&lines, `{"name":%q,"region":%q}`+"\n", pair[0], pair[1])
@@ -98,7 +98,7 @@ func (s *shop) settle(pairs ...string) {
 }
 
 // sell runs the pipeline on some orders, and then deletes them.
-func (s *shop) sell(orders ...order) {
+func (s *fileShop) sell(orders ...sale) {
 	s.t.Helper()
 	var lines strings.Builder
 	for _, o := range orders {
@@ -115,13 +115,13 @@ func (s *shop) sell(orders ...order) {
 	}
 }
 
-func (s *shop) rows(query string) []string {
+func (s *fileShop) rows(query string) []string {
 	s.t.Helper()
 	lines := strings.Split(strings.TrimSuffix(s.must("query", "--sql", query, "--format", "csv"), "\n"), "\n")
 	return slices.Sorted(slices.Values(lines[1:]))
 }
 
-func (s *shop) expect(query string, want ...string) {
+func (s *fileShop) expect(query string, want ...string) {
 	s.t.Helper()
 	if got := s.rows(query); !slices.Equal(got, want) {
 		s.t.Fatalf("%s gives\n%q, want\n%q", query, got, want)

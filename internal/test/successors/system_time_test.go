@@ -24,7 +24,7 @@ CREATE VIEW everything AS SELECT count(*) AS n FROM shops;
 )
 
 // deliver appends lines to the file of a table. @ stands for the day of their times.
-func (s *shop) deliver(table string, lines ...string) {
+func (s *fileShop) deliver(table string, lines ...string) {
 	earlier, err := os.ReadFile(filepath.Join(s.dir, table))
 	if err != nil && !os.IsNotExist(err) {
 		s.t.Fatal(err)
@@ -32,14 +32,14 @@ func (s *shop) deliver(table string, lines ...string) {
 	s.write(table, string(earlier)+strings.ReplaceAll(strings.Join(lines, "\n"), "@", "2024-01-01 ")+"\n")
 }
 
-func (s *shop) catchUp() {
+func (s *fileShop) catchUp() {
 	s.t.Helper()
 	s.must("run", "--until", "caught-up", "--listen", "off", "--log-level", "error")
 }
 
-func newMarket(t *testing.T) *shop {
+func newMarket(t *testing.T) *fileShop {
 	t.Parallel()
-	s := &shop{t: t, dir: t.TempDir(), text: market}
+	s := &fileShop{t: t, dir: t.TempDir(), text: market}
 	s.deliver("shops", "id,city,size", "1,Oslo,1", "2,Rome,2", "3,Bern,")
 	s.deliver("rates", "currency,bank,rate,since", "EUR,1,2,@00:00", "EUR,2,9,@00:00", "EUR,1,3,@00:25")
 	s.deliver("sales", "id,shop,currency,amount,at",

@@ -11,9 +11,9 @@ import (
 )
 
 // A version of a pipeline counts all orders. It may have the table people, and count the orders that find their row in it.
-type version struct{ hasTable, looksUp, loadsFirst bool }
+type lookupVersion struct{ hasTable, looksUp, loadsFirst bool }
 
-func (s *shop) lookupInYAML(j *e2e.Job, v version) {
+func (s *shop) lookupInYAML(j *e2e.Job, v lookupVersion) {
 	text := `pipeline: shop
 connections: {kafka: {brokers: BROKERS}}
 streams:
@@ -40,12 +40,12 @@ type customer struct {
 	ID string `json:"id"`
 }
 
-func (s *shop) lookupInGo(j *e2e.Job, v version) {
+func (s *shop) lookupInGo(j *e2e.Job, v lookupVersion) {
 	p := engine.New("shop")
 	j.File = "shop"
 	j.Pipelines = []*engine.Pipeline{p}
-	orders := engine.From(p, "orders", kafka.New(s.Addrs...).Topics("orders"), codec.JSON[order]())
-	engine.AggregateAll(orders, "sold", agg.Count[order]("n"))
+	orders := engine.From(p, "orders", kafka.New(s.Addrs...).Topics("orders"), codec.JSON[filledOrder]())
+	engine.AggregateAll(orders, "sold", agg.Count[filledOrder]("n"))
 	if !v.hasTable {
 		return
 	}
@@ -56,19 +56,19 @@ func (s *shop) lookupInGo(j *e2e.Job, v version) {
 	customers := engine.From(p, "customers", kafka.New(s.Addrs...).Topics("customers"), codec.JSON[customer](), load)
 	people := engine.Latest(customers, "people", func(c customer) string { return c.ID })
 	if v.looksUp {
-		isFound := func(_ order, c *customer) bool { return c != nil }
-		found := engine.Lookup(orders, people, func(o order) string { return o.Customer }, isFound).Filter(e2e.Unchanged)
+		isFound := func(_ filledOrder, c *customer) bool { return c != nil }
+		found := engine.Lookup(orders, people, func(o filledOrder) string { return o.Customer }, isFound).Filter(e2e.Unchanged)
 		engine.Aggregate(engine.GroupBy(found, e2e.Unchanged, "found"), "known", agg.Count[bool]("n"))
 	}
 }
 
-func inYAMLAndGo(t *testing.T, test func(s *shop, j *e2e.Job, edit func(version))) {
-	for name, write := range map[string]func(*shop, *e2e.Job, version){"YAML": (*shop).lookupInYAML, "Go": (*shop).lookupInGo} {
+func inYAMLAndGo(t *testing.T, test func(s *shop, j *e2e.Job, edit func(lookupVersion))) {
+	for name, write := range map[string]func(*shop, *e2e.Job, lookupVersion){"YAML": (*shop).lookupInYAML, "Go": (*shop).lookupInGo} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := newShop(t)
 			j := s.yaml(t, "")
-			test(s, j, func(v version) { write(s, j, v) })
+			test(s, j, func(v lookupVersion) { write(s, j, v) })
 		})
 	}
 }
@@ -77,15 +77,15 @@ func TestAFillDoesNotLookUpATableBeforeItHasBeenRead(t *testing.T) {
 	t.Parallel()
 	for name, loadsFirst := range map[string]bool{"loaded first": true, "read alongside": false} {
 		t.Run(name, func(t *testing.T) {
-			inYAMLAndGo(t, func(s *shop, j *e2e.Job, edit func(version)) {
-				edit(version{})
+			inYAMLAndGo(t, func(s *shop, j *e2e.Job, edit func(lookupVersion)) {
+				edit(lookupVersion{})
 				s.trade(j)
-				edit(version{hasTable: true, looksUp: true, loadsFirst: loadsFirst})
+				edit(lookupVersion{hasTable: true, looksUp: true, loadsFirst: loadsFirst})
 				j.Tells(j.ExitsWith(2, "migrate", "--backfill", "known"), "could miss rows", "first add only the table")
 
-				edit(version{hasTable: true, loadsFirst: loadsFirst})
+				edit(lookupVersion{hasTable: true, loadsFirst: loadsFirst})
 				j.Run(0)
-				edit(version{hasTable: true, looksUp: true, loadsFirst: loadsFirst})
+				edit(lookupVersion{hasTable: true, looksUp: true, loadsFirst: loadsFirst})
 				j.Tells(j.ExitsWith(2, "migrate", "--backfill", "known"), "could miss rows", "--from-input")
 				j.Succeeds("migrate", "--backfill", "known", "--from-input")
 				j.Holds("known", "true,8")
@@ -97,8 +97,8 @@ func TestAFillDoesNotLookUpATableBeforeItHasBeenRead(t *testing.T) {
 // Nothing has promised that the table comes first, so a fill finds what a running lookup has found.
 func TestAFillRepeatsTheLookupsInATableThatWasEmptyAtFirst(t *testing.T) {
 	t.Parallel()
-	inYAMLAndGo(t, func(s *shop, j *e2e.Job, edit func(version)) {
-		edit(version{hasTable: true, looksUp: true})
+	inYAMLAndGo(t, func(s *shop, j *e2e.Job, edit func(lookupVersion)) {
+		edit(lookupVersion{hasTable: true, looksUp: true})
 		s.Produce("orders", `{"customer":"c0","amount":1}`)
 		j.Run(0)
 		s.Produce("customers", `{"id":"c0"}`, `{"id":"c1"}`, `{"id":"c2"}`)
@@ -115,17 +115,17 @@ func TestAFillRepeatsTheLookupsInATableThatWasEmptyAtFirst(t *testing.T) {
 // Reading the table first would put the deletion after the row that has replaced the deleted one.
 func TestAFillKeepsTheOrderOfALateTableWithDeletedKeys(t *testing.T) {
 	t.Parallel()
-	inYAMLAndGo(t, func(s *shop, j *e2e.Job, edit func(version)) {
-		edit(version{})
+	inYAMLAndGo(t, func(s *shop, j *e2e.Job, edit func(lookupVersion)) {
+		edit(lookupVersion{})
 		s.trade(j)
-		edit(version{hasTable: true})
+		edit(lookupVersion{hasTable: true})
 		j.Run(0)
 		j.Must(0, "state", "delete", "people", "c0", "--yes")
 		s.Produce("customers", `{"id":"c0","city":"again"}`)
 		j.Run(0)
 		people := j.Rows("people")
 
-		edit(version{hasTable: true, looksUp: true})
+		edit(lookupVersion{hasTable: true, looksUp: true})
 		log := j.Succeeds("migrate", "--rebuild", "people", "--backfill", "known", "--from-input")
 		j.Tells(log, "earlier records find only what had been read of table customers")
 		j.Holds("people", people...)
@@ -136,15 +136,15 @@ func TestAFillKeepsTheBatchTimesOfALateTableThatExpires(t *testing.T) {
 	t.Parallel()
 	s := newShop(t)
 	j := s.yaml(t, "")
-	edit := func(v version) {
+	edit := func(v lookupVersion) {
 		s.lookupInYAML(j, v)
 		j.Replace("key: id}", "key: id, ttl: 1h, ttl_by: batch}")
 	}
-	s.lookupInYAML(j, version{})
+	s.lookupInYAML(j, lookupVersion{})
 	s.trade(j)
-	edit(version{hasTable: true})
+	edit(lookupVersion{hasTable: true})
 	j.Run(0)
-	edit(version{hasTable: true, looksUp: true})
+	edit(lookupVersion{hasTable: true, looksUp: true})
 	j.Lacks(j.ExitsWith(2, "migrate", "--backfill", "known"), "present rows")
 	log := j.Succeeds("migrate", "--backfill", "known", "--from-input")
 	j.Tells(log, "earlier records find only what had been read of table customers")

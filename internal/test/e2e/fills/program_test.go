@@ -10,7 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/test/e2e"
 )
 
-type order struct {
+type filledOrder struct {
 	Customer string `json:"customer"`
 	Amount   int64  `json:"amount"`
 }
@@ -23,9 +23,9 @@ func balance(a account) int64 { return a.Balance }
 // the accounts. With more, so do the states that it adds: again, and best for the two largest.
 func (s *shop) accounts(version string, factor int64, more bool, opts ...engine.PipelineOption) *engine.Pipeline {
 	p := engine.New("shop", opts...)
-	orders := engine.From(p, "orders", kafka.New(s.Addrs...).Topics("orders"), codec.JSON[order]())
-	byCustomer := engine.GroupBy(orders, func(o order) string { return o.Customer })
-	table, _ := engine.UpdateByKey(byCustomer, "accounts", func(k *engine.Keyed[string, account, bool], o order) error {
+	orders := engine.From(p, "orders", kafka.New(s.Addrs...).Topics("orders"), codec.JSON[filledOrder]())
+	byCustomer := engine.GroupBy(orders, func(o filledOrder) string { return o.Customer })
+	table, _ := engine.UpdateByKey(byCustomer, "accounts", func(k *engine.Keyed[string, account, bool], o filledOrder) error {
 		a, _ := k.Value()
 		k.Set(account{a.Balance + factor*o.Amount})
 		return nil

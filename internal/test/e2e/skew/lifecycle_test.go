@@ -24,7 +24,7 @@ var hotInCounts = map[string]string{"view counts: GROUP BY": byCustomer}
 
 func TestKeyReachesNoMetricAndNoLog(t *testing.T) {
 	t.Parallel()
-	j := e2e.SQLJob(t, ordersInSQL+countsInSQL)
+	j := e2e.SQLJob(t, skewedOrdersInSQL+countsInSQL)
 	j.Put("orders.jsonl", e2e.Lines(orderLines()...))
 	pod := j.Holding("--log-level", "debug")
 	awaitRecords(j, orders)
@@ -52,7 +52,7 @@ func TestKeyReachesNoMetricAndNoLog(t *testing.T) {
 
 func TestKeyNeedsAReadersToken(t *testing.T) {
 	t.Parallel()
-	j := e2e.SQLJob(t, ordersInSQL+countsInSQL)
+	j := e2e.SQLJob(t, skewedOrdersInSQL+countsInSQL)
 	j.Put("orders.jsonl", e2e.Lines(orderLines()...))
 	j.Put("token", strings.Repeat("0123456789abcdef", 4))
 	token := filepath.Join(j.Dir, "token")
@@ -66,7 +66,7 @@ func TestKeyNeedsAReadersToken(t *testing.T) {
 
 func TestErasedKeyIsNotShown(t *testing.T) {
 	t.Parallel()
-	j := e2e.SQLJob(t, ordersInSQL+countsInSQL+
+	j := e2e.SQLJob(t, skewedOrdersInSQL+countsInSQL+
 		"CREATE MATERIALIZED VIEW loud AS SELECT upper(customer) AS who, max(id) FROM orders GROUP BY who;")
 	wantHotKeys(t, runOrders(j, 1), byPurpose, map[string]string{
 		"view counts: GROUP BY": byCustomer, "view loud: GROUP BY": "who=" + strings.ToUpper(whale),
@@ -79,7 +79,7 @@ func TestReloadStartsAgain(t *testing.T) {
 	t.Parallel()
 	byShop := "CREATE MATERIALIZED VIEW shops AS SELECT shop, count(*) FROM orders GROUP BY shop;\n"
 	loud := "CREATE MATERIALIZED VIEW loud AS SELECT upper(customer) AS who, max(id) FROM orders GROUP BY who;\n"
-	table := strings.Replace(ordersInSQL, "orders.jsonl", "orders*.jsonl", 1)
+	table := strings.Replace(skewedOrdersInSQL, "orders.jsonl", "orders*.jsonl", 1)
 	j := e2e.SQLJob(t, table+loud)
 	hot := map[string]string{"view loud: GROUP BY": "who=" + strings.ToUpper(whale)}
 	wantHotKeys(t, runOrders(j, 1), byPurpose, hot)

@@ -15,7 +15,7 @@ import (
 
 func TestMain(m *testing.M) { e2e.Main(m) }
 
-type order struct {
+type skewedOrder struct {
 	ID       int64     `json:"id"`
 	Customer string    `json:"customer"`
 	Shop     int64     `json:"shop"`
@@ -34,7 +34,7 @@ const (
 // orderLines returns the orders in JSON. Three shops have equally many, and the times span several windows of a minute.
 func orderLines() (lines []string) {
 	for n := range int64(orders) {
-		o := order{ID: n, Customer: whale, Shop: n % 3, At: time.Unix(1_600_000_000+n/4, 0).UTC()}
+		o := skewedOrder{ID: n, Customer: whale, Shop: n % 3, At: time.Unix(1_600_000_000+n/4, 0).UTC()}
 		if n%2 == 1 {
 			o.Customer = fmt.Sprint("c", n)
 		}

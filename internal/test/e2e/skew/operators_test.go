@@ -16,13 +16,13 @@ import (
 
 const byCustomer = "customer=" + whale
 
-const ordersInSQL = `CREATE TABLE orders (id bigint, customer text, shop int, at timestamptz)
+const skewedOrdersInSQL = `CREATE TABLE orders (id bigint, customer text, shop int, at timestamptz)
   WITH (connector = 'file', paths = 'orders.jsonl', format = 'json', event_time = 'at', lateness = '1h');
 `
 
 func TestOperatorsOfSQL(t *testing.T) {
 	t.Parallel()
-	j := e2e.SQLJob(t, ordersInSQL+`
+	j := e2e.SQLJob(t, skewedOrdersInSQL+`
 CREATE TABLE latest (id bigint PRIMARY KEY, customer text, at timestamptz)
   WITH (connector = 'file', paths = 'orders.jsonl', format = 'json');
 CREATE TABLE people (name text PRIMARY KEY, at timestamptz)
@@ -79,7 +79,7 @@ CREATE MATERIALIZED VIEW listed AS SELECT customer FROM orders;
 
 func TestValuesAreShownAsInAQuery(t *testing.T) {
 	t.Parallel()
-	j := e2e.SQLJob(t, ordersInSQL+`CREATE MATERIALIZED VIEW typed AS
+	j := e2e.SQLJob(t, skewedOrdersInSQL+`CREATE MATERIALIZED VIEW typed AS
   SELECT customer, at::date AS day, (length(customer) / 10)::numeric(6,2) AS price, nullif(id, id) AS nothing,
     id >= 0 AS known, ARRAY[customer] AS list, repeat(customer, 100) AS long, count(*)
   FROM orders GROUP BY 1, 2, 3, 4, 5, 6, 7;`)
@@ -91,7 +91,7 @@ func TestValuesAreShownAsInAQuery(t *testing.T) {
 
 func TestUnnamedDateKeepsItsDay(t *testing.T) {
 	t.Parallel()
-	j := e2e.SQLJob(t, "SET timezone = 'America/New_York';\n"+ordersInSQL+
+	j := e2e.SQLJob(t, "SET timezone = 'America/New_York';\n"+skewedOrdersInSQL+
 		"CREATE MATERIALIZED VIEW due AS SELECT count(*) FROM orders GROUP BY customer, at::date + 1;")
 	wantHotKeys(t, runOrders(j, 1), byPurpose, map[string]string{
 		"view due: GROUP BY": byCustomer + " ?column?=2020-09-14 00:00:00+00",
@@ -134,23 +134,23 @@ func TestOperatorsOfGo(t *testing.T) {
 	p := engine.New("shop")
 	j := e2e.GoJob(t, p)
 	j.Dir = t.TempDir()
-	customer := func(o order) string { return o.Customer }
-	id := func(o order) int64 { return o.ID }
-	at := func(o order) time.Time { return o.At }
-	left := func(a, _ order) order { return a }
-	found := func(o order, _ *order) order { return o }
-	ignore := func(*engine.Keyed[string, int64, order], order) error { return nil }
-	count := agg.Count[order]("n")
+	customer := func(o skewedOrder) string { return o.Customer }
+	id := func(o skewedOrder) int64 { return o.ID }
+	at := func(o skewedOrder) time.Time { return o.At }
+	left := func(a, _ skewedOrder) skewedOrder { return a }
+	found := func(o skewedOrder, _ *skewedOrder) skewedOrder { return o }
+	ignore := func(*engine.Keyed[string, int64, skewedOrder], skewedOrder) error { return nil }
+	count := agg.Count[skewedOrder]("n")
 	minutes := window.Sliding(3*time.Minute, time.Minute)
 
-	all := engine.From(p, "orders", file.Paths(filepath.Join(j.Dir, "orders.jsonl")), codec.JSON[order]()).EventTime(at, time.Hour)
-	none := all.Filter(func(order) bool { return false })
+	all := engine.From(p, "orders", file.Paths(filepath.Join(j.Dir, "orders.jsonl")), codec.JSON[skewedOrder]()).EventTime(at, time.Hour)
+	none := all.Filter(func(skewedOrder) bool { return false })
 	grouped := engine.GroupBy(all, customer, "customer")
 	rows := engine.FromTable(engine.Latest(all, "by_id", id))
 	groupedRows := engine.GroupRows(rows, customer, "customer")
 	people := engine.Latest(all, "people", customer, "customer").History(time.Hour)
-	use := func(s engine.Stream[order], name string) { // a global aggregate has no hot key
-		engine.Aggregate(engine.GroupBy(s, func(order) string { return "all" }), name+"_count", count)
+	use := func(s engine.Stream[skewedOrder], name string) { // a global aggregate has no hot key
+		engine.Aggregate(engine.GroupBy(s, func(skewedOrder) string { return "all" }), name+"_count", count)
 	}
 
 	engine.Aggregate(grouped, "counts", count)
@@ -167,7 +167,7 @@ func TestOperatorsOfGo(t *testing.T) {
 	use(engine.BatchLimitBy(grouped, orders).Name("limited"), "limited")
 	use(engine.Lookup(all, people, customer, found).Name("found"), "found")
 	use(engine.LookupAsOf(all, people, "dated", customer, found), "dated")
-	ask := func(context.Context, []string) (map[string]order, error) { return map[string]order{}, nil }
+	ask := func(context.Context, []string) (map[string]skewedOrder, error) { return map[string]skewedOrder{}, nil }
 	use(engine.Call(all, "asked", customer, ask, found), "asked")
 
 	engine.AggregateRows(groupedRows, "sums", engine.Sum("sum", id))
