@@ -16,7 +16,7 @@ var (
 	backlog      = testPackage{dir: "internal/test/differential/backlog", cases: 2}
 	sqldiff      = testPackage{dir: "internal/test/sqldiff", cases: 1, short: true}
 	replay       = testPackage{dir: "replay", short: true}
-	executor     = testPackage{dir: "internal/runtime/exec"}
+	executor     = testPackage{dir: "internal/test/executor"}
 	store        = testPackage{dir: "pebblestate"}
 	updaters     = testPackage{dir: "internal/test/updaters"}
 	calling      = testPackage{dir: "internal/test/calling"}
