@@ -28,7 +28,7 @@ var elsewhere = map[string]string{
 	"engine.EarlyResults":      "", // likewise
 	"engine.Panes":             "", // likewise
 	"engine.HideOpenWindows":   "", // package backlog generates it
-	"engine.AdvanceWhenIdle":   "", // package quiet runs it with a real clock
+	"engine.AdvanceWhenIdle":   "", // package arrival runs it with a real clock
 	"engine.LoadAlongside":     "", // package e2e/kafka has TestLookedUpTablesAreLoadedFirst
 	"Maps":                     "", // package updaters has TestMapsAgainstGoMaps
 	"Remove":                   "", // package yaml has TestLatestInGoRemovesRows

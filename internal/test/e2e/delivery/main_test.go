@@ -1,5 +1,3 @@
-//go:build crash || realsql || realredis
-
 package delivery_test
 
 import (

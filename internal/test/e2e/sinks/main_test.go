@@ -1,9 +1,0 @@
-package sinks_test
-
-import (
-	"testing"
-
-	"github.com/tridentd/tridentd/internal/test/e2e"
-)
-
-func TestMain(m *testing.M) { e2e.Main(m) }

@@ -1,2 +1,0 @@
-// Package lookups tests how as-of lookups depend on watermarks, in SQL, YAML and Go. It has only tests.
-package lookups
