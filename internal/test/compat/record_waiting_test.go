@@ -13,10 +13,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/index"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
-	"github.com/tridentd/tridentd/internal/runtime/paging"
 	"github.com/tridentd/tridentd/internal/test/compat/testdata/250828ac/programs/waiting"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -150,19 +150,19 @@ func isSegment(row pebblestate.Row) bool {
 const numberedKeyBytes = 13
 
 func isHead(row pebblestate.Row) bool {
-	return paging.IsPageKey(row.Key) && len(row.Key) < numberedKeyBytes
+	return index.IsPageKey(row.Key) && len(row.Key) < numberedKeyBytes
 }
 
 func isPage(row pebblestate.Row) bool {
-	return paging.IsPageKey(row.Key) && len(row.Key) == numberedKeyBytes && row.Key[numberedKeyBytes-1] == 1
+	return index.IsPageKey(row.Key) && len(row.Key) == numberedKeyBytes && row.Key[numberedKeyBytes-1] == 1
 }
 
 func isMask(row pebblestate.Row) bool {
-	return paging.IsPageKey(row.Key) && !isHead(row) && !isPage(row)
+	return index.IsPageKey(row.Key) && !isHead(row) && !isPage(row)
 }
 
 func isIndexRow(row pebblestate.Row) bool {
-	return state.IsIndexKey(row.Key) && !paging.IsPageKey(row.Key)
+	return state.IsIndexKey(row.Key) && !index.IsPageKey(row.Key)
 }
 
 // isMapRow reports whether a row of an updater with one key column belongs to one of its maps.
