@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"path"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/goccy/go-yaml"
@@ -17,6 +19,8 @@ const settingsDir = "testdata/settings"
 type settingEdit struct {
 	// In has patterns of "RELEASE/FILE". FILE is the base name of a pipeline file, or the name of an entry of a manual.
 	In []string `yaml:"in"`
+	// Until is the last release with the old default. The patterns do not match the files of later ones.
+	Until string `yaml:"until"`
 	// From must occur in each of those files. Every occurrence is replaced.
 	From string `yaml:"from"`
 	To   string `yaml:"to"`
@@ -51,6 +55,10 @@ func settingEdits(t *testing.T) (all []settingEdit) {
 
 func (e settingEdit) appliesTo(t *testing.T, name string) bool {
 	t.Helper()
+	commit, _, _ := strings.Cut(name, "/")
+	if releaseIndex(t, commit) > releaseIndex(t, e.Until) {
+		return false
+	}
 	for _, pattern := range e.In {
 		matches, err := path.Match(pattern, name)
 		check(t, err)
@@ -59,4 +67,14 @@ func (e settingEdit) appliesTo(t *testing.T, name string) bool {
 		}
 	}
 	return false
+}
+
+// releaseIndex returns the position of a commit in releases.
+func releaseIndex(t *testing.T, commit string) int {
+	t.Helper()
+	i := slices.IndexFunc(releases, func(r *release) bool { return r.commit == commit })
+	if i < 0 {
+		t.Fatalf("%q is not a release", commit)
+	}
+	return i
 }
