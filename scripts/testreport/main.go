@@ -4,7 +4,9 @@
 //
 //	pass|fail|skip <tab> seconds <tab> package <tab> test
 //
-// With -exec, it runs a test binary for the flag -exec of go test, and prints how the binary ended if it failed.
+// It also measures the CPU time of a run. With -exec and -toolexec, it runs a test binary or a tool for the flag of the
+// same name of go test, and records its time in the file that TRIDENTD_TEST_CPU names. With -cpu, it reads that file from
+// its standard input and prints a table. The further arguments are prefixes, which it removes from the names.
 package main
 
 import (
@@ -19,22 +21,38 @@ import (
 	"strings"
 )
 
+const help = `usage: go test -json -exec 'testreport -exec' -toolexec 'testreport -toolexec' ... | testreport RESULTS
+       testreport -cpu PREFIX... <"$TRIDENTD_TEST_CPU"`
+
 func main() {
-	if len(os.Args) > 2 && os.Args[1] == "-exec" {
-		os.Exit(execute(os.Args[2:], os.Stdout))
-	}
-	if len(os.Args) != 2 {
-		fmt.Fprintln(os.Stderr, "usage: go test -json -exec 'testreport -exec' ... | testreport RESULTS")
+	args := os.Args[1:]
+	var err error
+	switch {
+	case len(args) > 1 && args[0] == "-exec":
+		os.Exit(execute(args[1:], os.Stdout))
+	case len(args) > 1 && args[0] == "-toolexec":
+		os.Exit(executeTool(args[1:]))
+	case len(args) > 1 && args[0] == "-cpu":
+		err = printUsage(os.Stdin, os.Stdout, args[1:])
+	case len(args) == 1:
+		err = reportTo(args[0])
+	default:
+		fmt.Fprintln(os.Stderr, help)
 		os.Exit(2)
-	}
-	results, err := os.OpenFile(os.Args[1], os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
-	if err == nil {
-		err = errors.Join(report(os.Stdin, os.Stdout, results), results.Close())
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "testreport:", err)
 		os.Exit(1)
 	}
+}
+
+// reportTo reads events from the standard input, and appends the results of their tests to a file.
+func reportTo(path string) error {
+	results, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+	if err != nil {
+		return err
+	}
+	return errors.Join(report(os.Stdin, os.Stdout, results), results.Close())
 }
 
 // event is one line of the input; see go doc test2json.
