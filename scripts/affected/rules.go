@@ -1,0 +1,80 @@
+package main
+
+import (
+	"path"
+	"slices"
+	"strings"
+)
+
+// everywhere has the prefixes of the files on which all tests depend.
+var everywhere = []string{"go.mod", "go.sum", "scripts/servers/", "scripts/testreport/"}
+
+// lintDir has the tests that read every file of the repository.
+const lintDir = "internal/test/lint"
+
+// affectedBy returns the import paths of the packages that have tests which can depend on one of the files.
+func (m module) affectedBy(files []string) []string {
+	recompiled := m.recompiledBy(files)
+	var paths []string
+	for _, p := range m {
+		if len(p.testFiles()) == 0 {
+			continue
+		}
+		linked := slices.Concat([]string{p.ImportPath}, p.TestImports, p.XTestImports)
+		if anyOf(linked, recompiled) || slices.ContainsFunc(files, p.testsMayRead) {
+			paths = append(paths, p.ImportPath)
+		}
+	}
+	return paths
+}
+
+// recompiledBy returns the packages that are compiled from one of the files, and all that import those.
+func (m module) recompiledBy(files []string) map[string]bool {
+	recompiled := map[string]bool{}
+	for grown := true; grown; {
+		grown = false
+		for _, p := range m {
+			if recompiled[p.ImportPath] {
+				continue
+			}
+			if anyOf(p.Imports, recompiled) || slices.ContainsFunc(files, p.isCompiledFrom) {
+				recompiled[p.ImportPath] = true
+				grown = true
+			}
+		}
+	}
+	return recompiled
+}
+
+// isCompiledFrom reports whether a file is the package's source or is embedded in it. The file may have been deleted.
+func (p *goPackage) isCompiledFrom(file string) bool {
+	if isTest(file) {
+		return false
+	}
+	isSource := path.Ext(file) == ".go" && path.Dir(file) == p.Dir
+	mayBeEmbedded := len(p.EmbedPatterns) > 0 && p.contains(file)
+	return isSource || mayBeEmbedded
+}
+
+// testsMayRead reports whether the package's tests are compiled from a file, or may read it while they run.
+func (p *goPackage) testsMayRead(file string) bool {
+	hasPrefix := func(prefix string) bool { return strings.HasPrefix(file, prefix) }
+	switch {
+	case p.Dir == lintDir || slices.ContainsFunc(everywhere, hasPrefix):
+		return true
+	case isTest(file):
+		return path.Dir(file) == p.Dir || hasPrefix(p.Dir+"/testdata/")
+	case p.contains(file):
+		return true
+	case path.Ext(file) == ".go":
+		return p.readsOtherSource
+	default:
+		return p.readsOtherFiles
+	}
+}
+
+func isTest(file string) bool { return strings.HasSuffix(file, "_test.go") }
+
+func anyOf(paths []string, set map[string]bool) bool {
+	return slices.ContainsFunc(paths, func(path string) bool { return set[path] })
+}
