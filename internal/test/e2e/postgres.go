@@ -27,6 +27,8 @@ type Replicated struct {
 	URL         string            // of the database, for a superuser
 	PipelineURL string            // the same for the pipeline
 	Views       map[string]string // the query of each view that is compared with the database
+
+	pool *pool
 }
 
 // NewReplicated creates a database on the shared server, and runs some statements in it.
@@ -47,8 +49,9 @@ func ReplicatedOn(t *testing.T, server *testenv.PostgresServer, statements strin
 	t.Helper()
 	dir := t.TempDir()
 	j := &Job{T: t, Name: "shop", Dir: dir, File: filepath.Join(dir, "shop.sql"), Data: filepath.Join(dir, "data")}
-	r := &Replicated{Job: j, Server: server, URL: server.Database(t, testenv.CollationC)}
+	r := &Replicated{Job: j, Server: server, URL: server.Database(t, testenv.CollationC), pool: new(pool)}
 	r.PipelineURL = r.URL
+	t.Cleanup(r.pool.close)
 	t.Cleanup(r.DropSlots)
 	r.SQL(statements)
 	return r
@@ -73,27 +76,17 @@ func (r *Replicated) Session() *pgx.Conn {
 	return c
 }
 
-// reader returns a connection for queries of the test. A new one takes longer than most queries, so those that are
-// repeated share one.
-func (r *Replicated) reader() (_ *pgx.Conn, closeIt func()) {
-	r.T.Helper()
-	c := r.Session()
-	return c, func() { _ = c.Close(context.Background()) }
-}
-
 // try runs statements as one transaction, and returns the first value of the last result.
 func (r *Replicated) try(statements string) (first string, _ error) {
 	ctx, cancel := context.WithTimeout(context.Background(), Patience)
 	defer cancel()
-	c, err := pgx.Connect(ctx, r.URL)
-	if err != nil {
-		return "", err
-	}
-	defer c.Close(ctx) //nolint:errcheck // the statements have reported
-	results, err := c.PgConn().Exec(ctx, statements).ReadAll()
-	if n := len(results); err == nil && n > 0 && len(results[n-1].Rows) > 0 {
-		first = string(results[n-1].Rows[0][0])
-	}
+	err := r.pool.with(ctx, r.URL, func(c *pgx.Conn) error {
+		results, err := c.PgConn().Exec(ctx, statements).ReadAll()
+		if n := len(results); err == nil && n > 0 && len(results[n-1].Rows) > 0 {
+			first = string(results[n-1].Rows[0][0])
+		}
+		return err
+	})
 	return first, err
 }
 

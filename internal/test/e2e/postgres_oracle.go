@@ -3,15 +3,12 @@
 package e2e
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/jackc/pgx/v5"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/server"
@@ -37,40 +34,18 @@ func SortedRows(t *testing.T, array string) []string {
 // Answer returns the database's rows for a query.
 func (r *Replicated) Answer(query string) []string {
 	r.T.Helper()
-	c, closeIt := r.reader()
-	defer closeIt()
-	return r.answerOn(c, query)
-}
-
-// answerOn is like Answer on a given connection.
-func (r *Replicated) answerOn(c *pgx.Conn, query string) []string {
-	r.T.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), Patience)
-	defer cancel()
-	results, err := c.PgConn().Exec(ctx, "SELECT coalesce(json_agg(whole), '[]') FROM ("+query+") whole").ReadAll()
-	if err != nil {
-		r.T.Fatalf("%s: %v", query, err)
-	}
-	return SortedRows(r.T, string(results[0].Rows[0][0]))
+	return SortedRows(r.T, r.SQL("SELECT coalesce(json_agg(whole), '[]') FROM ("+query+") whole"))
 }
 
 // Difference describes the first view that differs from the database, or returns "". Views have integers and text.
 func (r *Replicated) Difference() string {
-	r.T.Helper()
-	c, closeIt := r.reader()
-	defer closeIt()
-	return r.differenceOn(c)
-}
-
-// differenceOn is like Difference on a given connection.
-func (r *Replicated) differenceOn(c *pgx.Conn) string {
 	r.T.Helper()
 	for _, view := range slices.Sorted(maps.Keys(r.Views)) {
 		code, out, errs := r.Command("query", view, "--format", "json")
 		if code != 0 {
 			return errs
 		}
-		if got, want := SortedRows(r.T, out), r.answerOn(c, r.Views[view]); !slices.Equal(got, want) {
+		if got, want := SortedRows(r.T, out), r.Answer(r.Views[view]); !slices.Equal(got, want) {
 			return fmt.Sprintf("view %s:\n got %.2000s\nwant %.2000s", view, fmt.Sprint(got), fmt.Sprint(want))
 		}
 	}
@@ -107,9 +82,7 @@ func (r *Replicated) Resyncs(texts ...string) {
 // Follows waits until the views of the running pipeline equal the database.
 func (r *Replicated) Follows() {
 	r.T.Helper()
-	c, closeIt := r.reader()
-	defer closeIt()
-	r.Until("the views equal the database", func() bool { return r.differenceOn(c) == "" })
+	r.Until("the views equal the database", func() bool { return r.Difference() == "" })
 }
 
 // FollowsOn is like Follows for one replica.
