@@ -181,13 +181,16 @@ func TestSoundPlansStayAndServeNewReaders(t *testing.T) {
 			}
 			w.resume()
 			w.expectOrdinaryStart()
-			for _, v := range views {
-				rowsOf := func(view string) []row {
-					return w.read("sql SELECT to_jsonb(x)::text AS v FROM " + view + " x ORDER BY 1")
+			// One query reads all views, because each command plans the whole file again.
+			rowsOf := func(prefix string) []row {
+				var selects []string
+				for _, v := range views {
+					selects = append(selects, "SELECT '"+v[1]+"' AS name, to_jsonb(x)::text AS v FROM "+prefix+v[1]+" x")
 				}
-				if d := difference(rowsOf("reader_of_"+v[1]), rowsOf(v[1]), nil); d != "" {
-					t.Errorf("the reader of %s: %s", v[1], d)
-				}
+				return w.read("sql " + strings.Join(selects, " UNION ALL ") + " ORDER BY 1, 2")
+			}
+			if d := difference(rowsOf("reader_of_"), rowsOf(""), nil); d != "" {
+				t.Errorf("the readers differ from their views: %s", d)
 			}
 		})
 	}
