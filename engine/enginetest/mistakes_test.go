@@ -384,13 +384,19 @@ func runsOfEachCase() int {
 	return 1
 }
 
+// Except in a full run, each pair of a mistake and a place is tried in one stage. The stages take turns, so that every
+// mistake and every place still meets each of them.
 func TestEachMistakeIsFoundInItsFunction(t *testing.T) {
-	for _, m := range mistakes {
-		for _, at := range places {
+	chosen := testenv.Share(t, len(stages))
+	for i, m := range mistakes {
+		for j, at := range places {
 			if m.sharesMemory && at.name == "inUpdater" { // see TestCorrectVersionsPass
 				continue
 			}
-			for _, stage := range stages {
+			for k, stage := range stages {
+				if !chosen(i + j + k) {
+					continue
+				}
 				t.Run(m.name+"-"+at.name+"-"+stage.name, func(t *testing.T) {
 					build := shopping(t, stage.after, func(s purchases) { at.declare(m.input(s), "result", m.wrong) })
 					for range runsOfEachCase() {
