@@ -1,7 +1,6 @@
 # Shared by scripts/test and .ci/run; sourced from the root of the repository, not run.
 
-# A checkout that another user owns (a container's volume) has no version that Go could stamp. Add no flag here that
-# changes how packages are compiled: the tests reuse those that a plain go run or go install has built.
+# A checkout that another user owns (a container's volume) has no version that Go could stamp.
 export GOFLAGS="${GOFLAGS:+$GOFLAGS }-buildvcs=false"
 
 # The compiler, the linter and most tests allocate heavily on small heaps. Collecting less often saves CPU time.
@@ -9,27 +8,48 @@ export GOGC=${GOGC:-400}
 
 MODULE=$(go list -m) || exit 1
 
-# compile_with FLAG PATH...: compiles the packages at and below each import path with a flag, and without debug
-# information. The flags are in GOFLAGS, because some tests run the go command themselves.
+# LEAN_COMPILE saves a fifth of the compiler's time and does not change the code: no debug information, and one thread for
+# each package, because the go command already compiles packages in parallel.
+LEAN_COMPILE='-c=1 -dwarf=false'
+
+# compile_with FLAG PATH...: compiles the packages at and below each import path with a flag. The flags are in GOFLAGS,
+# because some tests run the go command themselves.
 #
 # Each import path adds about three seconds to loading all tests, because the go command compiles a regular expression
 # for each match. A relative path is free, but applies only to commands that run in the root of the repository.
 compile_with() {
   local path
-  for path in "${@:2}"; do GOFLAGS+=" '-gcflags=$path/...=$1 -dwarf=false'"; done
+  for path in "${@:2}"; do GOFLAGS+=" '-gcflags=$path/...=$1 $LEAN_COMPILE'"; done
 }
 
-# These packages take long to compile, and cmd/tridentd imports none of them. Ours instantiate the generic API of package
-# engine for many types. Without inlining they compile in 60 % of the time. Add none whose tests count allocations.
-SLOW_TO_COMPILE=("$MODULE/examples"
-  ./internal/test/{compat,deployments,differential,e2e,keptoutput,processtest,shapes,userfuncs,values}
-  cloud.google.com github.com/{cncf,envoyproxy} gocloud.dev google.golang.org/{api,grpc} go.opentelemetry.io)
+# use_test_build sets the compiler flags that scripts/test and .ci/run share.
+use_test_build() {
+  # With -trimpath, all checkouts share compiled packages with each other and with scripts/build.
+  GOFLAGS+=" -trimpath -tags=$NO_C_ZSTD '-gcflags=all=$LEAN_COMPILE'"
+
+  # Without inlining, these compile in two thirds of the time. cmd/tridentd imports none of them.
+  compile_with -l ./examples ./internal/test
+  compile_with '' ./internal/test/{calling,executor,memory,sqldiff,updaters} # their tests measure allocations or memory
+
+  # The files that cgo generates name their checkout, and the linter opens that path. So that it never gets those of
+  # another checkout from the cache, a checksum of this one's path goes into a flag that has no other effect here.
+  compile_with "-D=$(pwd | cksum | tr ' ' -)" ./internal/base/malloc
+
+  # Go's own linker can link the little C code that remains, and is quicker than the system's.
+  if [[ $OSTYPE == linux* ]]; then export GO_EXTLINK_ENABLED=0; fi
+}
+
+# NO_C_ZSTD is the build tag that leaves out a large C library of Pebble, which the store does not use.
+NO_C_ZSTD=pebblegozstd
 
 # The build tag of each part of the tests that needs servers.
 declare -A TAG=([kafka]=realkafka [zookeeper]=realzk [sql]=realsql [redis]=realredis [crash]=crash)
 
 # comma WORD...: prints the words, separated by commas.
 comma() { local IFS=,; echo "$*"; }
+
+# build_tags TAG...: prints the value for the flag -tags.
+build_tags() { comma "$NO_C_ZSTD" "$@"; }
 
 # temp_root prints where temporary files go: in memory, unless TMPDIR is set or /dev/shm is small or forbids execution.
 # Tests sync tens of thousands of times, and on a disk each sync waits for the linker's output.

@@ -26,7 +26,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-const buildTags = "realkafka,realsql,crash"
+const buildTags = "realkafka,realsql,crash,pebblegozstd"
 
 var (
 	first    = flag.Uint64("first", 1, "the first seed")
@@ -124,7 +124,7 @@ func (r *runner) compile(ctx context.Context, trials []trial) error {
 	}
 	// No other build shares these packages, and optimizing them would take longer than a few seeds do.
 	cmd := exec.CommandContext(ctx, "go", "test", "-c", "-o", r.binaries+"/", "-overlay", index, "-tags", buildTags,
-		"-vet=off", "-gcflags="+s.module+"/...=-N -l -dwarf=false", "-ldflags=-s -w")
+		"-vet=off", "-gcflags="+s.module+"/...=-N -l -c=1 -dwarf=false", "-ldflags=-s -w")
 	for _, t := range trials {
 		if dir := "./" + t.pkg.dir; !slices.Contains(cmd.Args, dir) {
 			cmd.Args = append(cmd.Args, dir)

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// FirstSeedVar holds the first seed of each random test. scripts/test sets it, unless it is set already.
+	// FirstSeedVar holds the first seed of each random test. scripts/test --explore draws a new one.
 	FirstSeedVar = "TRIDENTD_TEST_FIRST_SEED"
 
 	// SeedsVar selects exactly the given seeds: "FIRST,COUNT" or "SEED".
