@@ -21,8 +21,8 @@ import (
 // static table. The others are no examples.
 var runOnStores = []string{
 	"flights.go", "flights.yaml",
-	"branches.go", "capture.go", "deadlines.go", "large.go", "letters.go", "nested.go", "operators.go", "updating.go",
-	"waiting.go",
+	"branches.go", "capture.go", "deadlines.go", "large.go", "lateness.go", "letters.go", "nested.go", "operators.go",
+	"updating.go", "waiting.go",
 }
 
 // Each example runs in memory, on the records that testdata/samples.txtar has for its sources.

@@ -29,7 +29,7 @@ type release struct {
 // releases lists the releases, oldest first. The script regenerate records the last one.
 var releases = []*release{
 	firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease, seventhRelease, eighthRelease,
-	ninthRelease,
+	ninthRelease, tenthRelease,
 }
 
 // path returns the path of one of the release's records.

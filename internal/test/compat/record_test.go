@@ -49,9 +49,10 @@ func TestRecordSurface(t *testing.T) {
 			record(t, file, []byte(strings.Join(facts, "\n")+"\n"))
 		}
 	}
-	served := regexp.MustCompile(`\{"([A-Z]+ /[^"]*)", [Rr]ole`).FindAllSubmatch(readFile(t, rootDir, "server/routes.go"), -1)
+	const routesFile = "internal/server/routes.go"
+	served := regexp.MustCompile(`\{"([A-Z]+ /[^"]*)", [Rr]ole`).FindAllSubmatch(readFile(t, rootDir, routesFile), -1)
 	if len(served) == 0 {
-		t.Error("server/routes.go no longer lists the routes")
+		t.Errorf("%s no longer lists the routes", routesFile)
 	}
 	for _, m := range served {
 		if !slices.ContainsFunc(routes, func(r route) bool { return r.pattern == string(m[1]) }) {
@@ -111,6 +112,11 @@ func TestRecordFixtures(t *testing.T) {
 		"waiting-sql":    (*recorder).waitingInSQL,
 		"open-windows":   (*recorder).openWindows,
 		"spool":          (*recorder).spool,
+		"lateness-sql":   (*recorder).latenessInSQL,
+		"lateness-yaml":  (*recorder).latenessInYAML,
+		"lateness-go":    (*recorder).latenessInGo,
+		"formats-sql":    (*recorder).formats,
+		"stamps-sql":     (*recorder).stamps,
 		"kafka-journal":  (*recorder).kafkaJournal,
 		"kafka-cluster":  (*recorder).kafkaCluster,
 	} {
@@ -126,8 +132,10 @@ func TestRecordFixtures(t *testing.T) {
 // recorder builds one fixture.
 type recorder struct {
 	*workspace
-	outputs   []string // the tables to read besides the states
-	allChange bool     // resuming must change every table
+	outputs      []string // the tables to read besides the states
+	allChange    bool     // resuming must change every table
+	isInKafka    bool     // the fixture's store exists only in Kafka
+	checkResumed func()   // is called once the manifest has the resumed rows; may be nil
 }
 
 func newRecorder(t *testing.T) *recorder {
@@ -164,6 +172,9 @@ func (r *recorder) finish(name string, seal func()) {
 	}
 	if !changed {
 		r.t.Error("resuming changes no row")
+	}
+	if r.checkResumed != nil {
+		r.checkResumed()
 	}
 
 	writeFile(r.t, filepath.Join(r.root, manifestFile), toJSON(r.t, r.manifest))
@@ -202,7 +213,7 @@ func (r *recorder) inspect(f func(*pebblestate.DB, *pebblestate.Snapshot, []stat
 
 // states lists the states whose rows are part of the promise. How operators keep their pending work is not.
 func (r *recorder) states() (tables []string) {
-	if r.broker != nil { // the rows are in Kafka, and the recorder lists the commands that fetch them
+	if r.isInKafka { // the recorder lists the commands that fetch the rows
 		return nil
 	}
 	r.inspect(func(_ *pebblestate.DB, _ *pebblestate.Snapshot, schemas []state.Schema) {

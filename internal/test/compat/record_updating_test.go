@@ -98,13 +98,9 @@ func (r *recorder) leaveHalfDelivered(file string, content []byte, table string)
 	if len(r.read("files out/audit")) <= before {
 		r.t.Fatal("the recorded batch has no rows for the sink audit")
 	}
-	r.inspect(func(db *pebblestate.DB, _ *pebblestate.Snapshot, _ []state.Schema) {
-		stored, err := db.Store().Load(r.t.Context())
-		check(r.t, err)
-		if len(stored.Recorded) != 1 {
-			r.t.Fatalf("%d batches are recorded, want 1", len(stored.Recorded))
-		}
-	})
+	if recorded := r.ledger().Recorded; len(recorded) != 1 {
+		r.t.Fatalf("%d batches are recorded, want 1", len(recorded))
+	}
 	r.also("files out/audit", "sqlite "+table)
 	r.allChange = true
 }
@@ -133,6 +129,7 @@ CREATE TABLE prices WITH (connector = 'kafka', topic = 'prices', delivered_by = 
 // inKafka runs a pipeline that reads a topic. The statements, which it appends, make it keep its store in Kafka.
 func (r *recorder) inKafka(statements string) {
 	r.start("tridentd", "board.sql", items)
+	r.isInKafka = true
 	r.Rounds = [][]string{{topicPrefix + itemsTopic}}
 	r.grow(r.Pipeline, []byte("SET connections.kafka.brokers = '${KAFKA_BROKERS}';\n"+statements+"\n"))
 	r.edit(r.Pipeline, "'file', paths = 'in/items.jsonl'", "'kafka', topics = '"+itemsTopic+"'")
@@ -146,10 +143,12 @@ func (r *recorder) inKafka(statements string) {
 	r.allChange = true
 }
 
-// stopKafka stops the broker and removes the data directory, so that the fixture's store exists only in Kafka.
+// stopKafka stops the broker, if there is one. If the store is in Kafka, it also removes the data directory.
 func (r *recorder) stopKafka() {
 	if r.broker != nil {
 		r.broker.Close()
+	}
+	if r.isInKafka {
 		check(r.t, os.RemoveAll(r.path(dataDir)))
 	}
 }

@@ -79,7 +79,7 @@ func TestSavepointsOfTheRelease(t *testing.T) {
 	names := []string{
 		"f7d0d45/operators-yaml", "f7d0d45/operators-go", "7c4376b5/operators-yaml", "5435f998/operators-yaml",
 		"d8447103/operators-yaml", "7e3183f9/operators-yaml", "b338e9e1/operators-yaml", "8657f48b/deadlines-go",
-		"250828ac/waiting-go", "2442aadc/waiting-go",
+		"250828ac/waiting-go", "2442aadc/waiting-go", "d9b0645f3/lateness-go",
 	}
 	chosen := testenv.Share(t, 3)
 	for i, name := range names {
@@ -126,6 +126,17 @@ func TestAnArchivedFileIsRecognizedUnderAnotherName(t *testing.T) {
 	w.grow("in/renamed.jsonl", []byte(`{"file":71,"line":0}`+"\n"+`{"file":71,"line":1}`+"\n"))
 	if _, log := w.exits(4, runLine); !strings.Contains(log, "in/071.jsonl") {
 		t.Errorf("the refusal does not name the archived file:\n%s", log)
+	}
+}
+
+// The stored position says that a record follows it, so the file has not been read to its end.
+func TestAStartStopsIfAPartlyReadFileOfTheReleaseIsGone(t *testing.T) {
+	t.Parallel()
+	w := unpack(t, "d9b0645f3/formats-sql")
+	check(t, os.Remove(w.path("in/orders.csv")))
+	_, log := w.exits(4, runLine)
+	if !strings.Contains(log, "file_missing") || !strings.Contains(log, "put the file back") {
+		t.Errorf("the refusal does not report the unread records:\n%s", log)
 	}
 }
 
