@@ -1,0 +1,6 @@
+// Package arrival tests how results depend on when and in which order records arrive. It has only tests, in these files:
+//
+//   - quiet_*: what pipelines do when input stops, cannot be read, or piles up.
+//   - lookup*: how as-of lookups depend on watermarks, in SQL, YAML and Go.
+//   - order_*: operators and sinks get the rows of each key in the order of their records, by any path.
+package arrival
