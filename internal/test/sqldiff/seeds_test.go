@@ -9,7 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
-// chosenSeeds returns n seeds. They begin at -first if that is given, and otherwise the commit's day chooses them.
+// chosenSeeds returns n seeds. They begin at -first if that is given, and otherwise at the run's first seed.
 func chosenSeeds(t *testing.T, n uint64) (all []uint64) {
 	t.Helper()
 	hasFirst := false
