@@ -21,9 +21,10 @@ import (
 
 // The first byte of a message in an inbox.
 const (
-	kindEnvelope = iota + 1 // the sender's version, an envelope of package protocol
-	kindQuestion            // id, inbox for the answer, subject, request
-	kindAnswer              // id, failed, answer or error; the id of a broadcast is 0
+	kindEnvelope   = iota + 1 // the sender's version, an envelope of package protocol
+	kindQuestion              // id, inbox for the answer, subject, request
+	kindAnswer                // id, failed, answer or error; the id of a broadcast is 0
+	kindWithdrawal            // id of a question that needs no answer any more; earlier builds ignore it
 )
 
 // subject is what a question is about. Questions change no data, so they may be repeated and answered by any process
@@ -43,8 +44,11 @@ const (
 )
 
 const (
-	askAgain = 2 * time.Second  // the time after which an unanswered question is repeated
-	askLimit = 20 * time.Second // the time after which an unanswered question fails
+	// askAgain is the time after which an unanswered question is repeated.
+	askAgain = 2 * time.Second
+	// askLimit is how long a process waits without hearing from another. A question then fails, and a recipient stops
+	// working on one that has not been repeated.
+	askLimit = 20 * time.Second
 )
 
 // errNotYet makes a recipient leave a question unanswered, for a later repetition or another process.
@@ -68,13 +72,19 @@ type post struct {
 	// version tags the envelopes. Those of other versions are dropped, so that no batch mixes two pipelines.
 	version uint64
 	hear    func(broadcast []byte)
-	serving sync.Map // has the ids of the questions that this process is answering
 
 	mu          sync.Mutex    // guards the fields below; a leaf
 	member      fabric.Member // nil before open
 	stopAnswers func()
 	local       map[int]*address // by slot, or protocol.ToMaster
 	waiting     map[uint64]chan answer
+	serving     map[uint64]*service // by the id of the question
+}
+
+// service is the work on a question of another process.
+type service struct {
+	cancel context.CancelFunc
+	expiry *time.Timer // calls cancel, unless the question is repeated
 }
 
 type address struct {
@@ -93,7 +103,7 @@ func newPost(o fabric.Options, hear func(broadcast []byte)) *post {
 	return &post{
 		slots: o.Slots, answers: o.Inboxes() - 1 - rand.IntN(max(o.Slots-1, 1)), log: o.Logger,
 		version: xxhash.Sum64String(o.Version), hear: hear,
-		local: map[int]*address{}, waiting: map[uint64]chan answer{},
+		local: map[int]*address{}, waiting: map[uint64]chan answer{}, serving: map[uint64]*service{},
 	}
 }
 
@@ -157,14 +167,13 @@ func (p *post) listen(ctx context.Context, to int, epoch batch.Epoch, r recipien
 	}
 	stopListening, err := member.Listen(ctx, p.inbox(to), func(message []byte) {
 		in := enc.NewReader(message)
-		if in.Byte() == kindQuestion {
-			go p.serve(serving, member, r, in)
-		} else if in.Uint64() != p.version {
-			return
-		} else if e, err := protocol.Decode(in.Rest(), to, p.slots); err == nil {
-			r.receive(e)
-		} else {
-			p.log.Warn("a record in the exchange topic is not a message of this cluster, and is ignored", "error", err)
+		switch in.Byte() {
+		case kindQuestion:
+			p.serve(serving, member, r, in)
+		case kindWithdrawal:
+			p.stopServing(in.Uint64())
+		default:
+			p.takeEnvelope(to, r, in)
 		}
 	})
 	if err != nil {
@@ -175,6 +184,19 @@ func (p *post) listen(ctx context.Context, to int, epoch batch.Epoch, r recipien
 		stopListening()
 		unregister()
 	}, nil
+}
+
+// takeEnvelope passes on an envelope whose kind has been read.
+func (p *post) takeEnvelope(to int, r recipient, in *enc.Reader) {
+	if in.Uint64() != p.version {
+		return
+	}
+	e, err := protocol.Decode(in.Rest(), to, p.slots)
+	if err != nil {
+		p.log.Warn("a record in the exchange topic is not a message of this cluster, and is ignored", "error", err)
+		return
+	}
+	r.receive(e)
 }
 
 // send transmits an envelope, and waits for no other process. The caller must not hold a lock that a recipient takes.
@@ -199,50 +221,72 @@ func (p *post) broken(cause error) {
 // ErrNoAnswer is in the error for a question that has not been answered in time.
 var ErrNoAnswer = errors.New("has not answered")
 
-// ask returns the answer of a slot or the master.
+func noAnswer(from int) error {
+	whom := "the master"
+	if from != protocol.ToMaster {
+		whom = fmt.Sprintf("slot %d", from)
+	}
+	return batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
+		fmt.Errorf("%s %w within %s", whom, ErrNoAnswer, askLimit),
+		"retry when the status command shows a master and all slots as ready")
+}
+
+// ask returns the answer of a slot or the master. It fails after askLimit.
 func (p *post) ask(ctx context.Context, to int, about subject, request []byte) ([]byte, error) {
+	limited, cancel := context.WithTimeout(ctx, askLimit)
+	defer cancel()
+	body, err := p.askWithoutLimit(limited, to, about, request)
+	if err != nil && limited.Err() != nil && ctx.Err() == nil {
+		return nil, noAnswer(to)
+	}
+	return body, err
+}
+
+// askWithoutLimit is like ask, but waits until ctx ends. The caller must end ctx if the recipient is absent.
+func (p *post) askWithoutLimit(ctx context.Context, to int, about subject, request []byte) ([]byte, error) {
 	id, answered := rand.Uint64()|1, make(chan answer, 1)
 	p.mu.Lock()
 	p.waiting[id] = answered
 	p.mu.Unlock()
+	unanswered := 0 // the copies of the question that another process may be working on
 	defer func() {
 		p.mu.Lock()
-		defer p.mu.Unlock()
 		delete(p.waiting, id)
+		member := p.member
+		p.mu.Unlock()
+		if unanswered > 0 {
+			member.Send(p.inbox(to), enc.AppendUint64([]byte{kindWithdrawal}, id))
+		}
 	}()
-	limited, cancel := context.WithTimeout(ctx, askLimit)
-	defer cancel()
-	for limited.Err() == nil {
+	for ctx.Err() == nil {
 		member, local := p.lookup(to)
 		if local != nil {
-			if body, err := local.answer(limited, about, request); !errors.Is(err, errNotYet) && limited.Err() == nil {
+			body, err := local.answer(ctx, about, request)
+			if ctx.Err() != nil {
+				break
+			}
+			if !errors.Is(err, errNotYet) {
 				return body, err
 			}
 		}
 		if member != nil {
 			question := enc.AppendUvarint(enc.AppendUint64([]byte{kindQuestion}, id), uint64(p.answers))
 			member.Send(p.inbox(to), append(append(question, byte(about)), request...))
+			unanswered++
 		}
 		select {
 		case a := <-answered:
+			unanswered--
 			return a.body, a.err
 		case <-time.After(askAgain):
-		case <-limited.Done():
+		case <-ctx.Done():
 		}
 	}
-	if ctx.Err() != nil {
-		return nil, context.Cause(ctx)
-	}
-	whom := "the master"
-	if to != protocol.ToMaster {
-		whom = fmt.Sprintf("slot %d", to)
-	}
-	return nil, batch.NewError(batch.Transient, batch.CodeUnavailable, "ask",
-		fmt.Errorf("%s %w within %s", whom, ErrNoAnswer, askLimit),
-		"retry when the status command shows a master and all slots as ready")
+	return nil, context.Cause(ctx)
 }
 
-// serve answers a question whose kind has been read.
+// serve answers a question whose kind has been read. It does so in the background, for as long as the question is
+// repeated and has not been withdrawn.
 func (p *post) serve(ctx context.Context, member fabric.Member, r recipient, in *enc.Reader) {
 	id := in.Uint64()
 	inbox := in.Uvarint()
@@ -250,22 +294,45 @@ func (p *post) serve(ctx context.Context, member fabric.Member, r recipient, in 
 	if in.Err() != nil || inbox <= uint64(p.slots) || inbox > uint64(2*p.slots) {
 		return
 	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	// An answer that is slow would otherwise be computed again for each repetition, and so become slower still.
-	if _, repeated := p.serving.LoadOrStore(id, true); repeated {
+	if s := p.serving[id]; s != nil {
+		s.expiry.Reset(askLimit)
 		return
 	}
-	defer p.serving.Delete(id)
-	ctx, cancel := context.WithTimeout(ctx, askLimit)
-	defer cancel()
-	body, err := r.answer(ctx, about, in.Rest())
-	if errors.Is(err, errNotYet) || ctx.Err() != nil {
-		return
+	ctx, cancel := context.WithCancel(ctx)
+	s := &service{cancel: cancel, expiry: time.AfterFunc(askLimit, cancel)}
+	p.serving[id] = s
+	go func() {
+		defer p.endService(id, s)
+		body, err := r.answer(ctx, about, in.Rest())
+		if errors.Is(err, errNotYet) || ctx.Err() != nil {
+			return
+		}
+		message := enc.AppendBool(enc.AppendUint64([]byte{kindAnswer}, id), err != nil)
+		if err != nil {
+			message = remote.AppendError(message, err)
+		}
+		member.Send(int(inbox), append(message, body...))
+	}()
+}
+
+// stopServing cancels the work on a question, if there is any.
+func (p *post) stopServing(id uint64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if s := p.serving[id]; s != nil {
+		s.cancel()
 	}
-	message := enc.AppendBool(enc.AppendUint64([]byte{kindAnswer}, id), err != nil)
-	if err != nil {
-		message = remote.AppendError(message, err)
-	}
-	member.Send(int(inbox), append(message, body...))
+}
+
+func (p *post) endService(id uint64, s *service) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.serving, id)
+	s.expiry.Stop()
+	s.cancel()
 }
 
 func (p *post) takeAnswer(message []byte) {

@@ -22,7 +22,7 @@ func (w *Worker) Remote() pebblestate.Remote {
 	r.ask = func(ctx context.Context, slot int, request []byte) ([]byte, error) {
 		ctx, leave := w.reads.enter(ctx)
 		defer leave()
-		return w.post.ask(ctx, slot, askRows, request)
+		return w.post.askWithoutLimit(ctx, slot, askRows, request)
 	}
 	return share.NewRemote(w.slots, w.home, r.read)
 }
@@ -43,17 +43,18 @@ func (w *Worker) home(name string, key []byte) int {
 }
 
 const (
-	// slowRead is the time after which a client's read checks whether its slot has an owner.
+	// slowRead is the time after which a read checks whether its slot has an owner.
 	slowRead = 250 * time.Millisecond
-	// handoverGrace is how long such a read waits for the slot to get an owner. It is long enough to repeat the request
-	// once.
+	// handoverGrace is how long a client's read then waits for the slot to get an owner. It is long enough to repeat the
+	// request once.
 	handoverGrace = askAgain + time.Second
 )
 
 // slotReads sends requests for rows to the slots.
 //
-// The engine's own reads wait while a slot moves. A client's read waits only for a quick handover, and otherwise fails
-// with an error that the client can retry. A slot that is merely slow still answers a ping, and is waited for.
+// A request has no time limit of its own: a slot that is merely slow still answers a ping, and is waited for. The
+// engine's own reads also wait while a slot moves, for up to askLimit. A client's read waits only for a quick handover,
+// and otherwise fails with an error that the client can retry.
 type slotReads struct {
 	ask       func(ctx context.Context, slot int, request []byte) ([]byte, error)
 	hasMaster func() bool
@@ -65,17 +66,9 @@ type slotReads struct {
 
 func (r *slotReads) read(ctx context.Context, slot int, request []byte) ([]byte, error) {
 	if isClient := quota.ReaderOf(ctx) != nil; !isClient {
-		return r.ask(ctx, slot, request)
+		return r.askWatched(ctx, slot, request, r.watchForEngine)
 	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	watching := time.AfterFunc(slowRead, func() { cancel(r.watch(ctx, slot)) })
-	defer watching.Stop()
-	reply, err := r.ask(ctx, slot, request)
-	_, hasTimeout := ctx.Deadline()
-	for hasTimeout && errors.Is(err, ErrNoAnswer) { // the client's own timeout may be longer than askLimit
-		reply, err = r.ask(ctx, slot, request)
-	}
+	reply, err := r.askWatched(ctx, slot, request, r.watchForClient)
 	switch {
 	case err == nil:
 		r.setAbsentUntil(slot, time.Time{})
@@ -85,8 +78,38 @@ func (r *slotReads) read(ctx context.Context, slot int, request []byte) ([]byte,
 	return reply, err
 }
 
-// watch returns an error once a slot cannot be expected to answer soon, or ctx has ended.
-func (r *slotReads) watch(ctx context.Context, slot int) error {
+// askWatched waits for the reply to a request until watch returns an error. It calls watch only if the reply is slow.
+func (r *slotReads) askWatched(
+	ctx context.Context, slot int, request []byte, watch func(ctx context.Context, slot int) error,
+) ([]byte, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	watching := time.AfterFunc(slowRead, func() { cancel(watch(ctx, slot)) })
+	defer watching.Stop()
+	return r.ask(ctx, slot, request)
+}
+
+// watchForEngine returns an error once a slot or the master has been absent for askLimit, or ctx has ended.
+func (r *slotReads) watchForEngine(ctx context.Context, slot int) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	expiry := time.AfterFunc(askLimit-slowRead, func() { cancel(noAnswer(slot)) })
+	defer expiry.Stop()
+	for {
+		if _, err := r.ask(ctx, slot, share.Ping()); err != nil {
+			return err
+		}
+		if r.hasMaster() { // without one, the slot may never hear that the read's txid has committed
+			expiry.Reset(askLimit)
+		}
+		if err := delay.Sleep(ctx, handoverGrace); err != nil {
+			return err
+		}
+	}
+}
+
+// watchForClient returns an error once a slot cannot be expected to answer soon, or ctx has ended.
+func (r *slotReads) watchForClient(ctx context.Context, slot int) error {
 	for {
 		if err := r.ping(ctx, slot); err != nil {
 			return err

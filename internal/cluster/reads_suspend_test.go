@@ -30,6 +30,7 @@ func TestSuspensionEndsReadsThatWaitForASlot(t *testing.T) {
 
 		w.SuspendReads()() // ends within the grace
 		failsAfter(askLimit)
+		synctest.Wait() // for the cancelled pings
 		if n := len(w.reads.running); n != 0 {
 			t.Errorf("%d requests are still registered", n)
 		}

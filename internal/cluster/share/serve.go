@@ -2,6 +2,7 @@ package share
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"iter"
 	"slices"
@@ -14,8 +15,8 @@ import (
 // pageBytes is the size of keys and values at which a page ends.
 const pageBytes = 512 << 10
 
-// pageTime ends a page of a dump that another process waits for. If a request is not answered in time, its seed or copy
-// fails, and the next attempt meets the same page. It is a variable for tests.
+// pageTime ends a page of a dump that another process waits for. If the master does not answer a request in time, the
+// seed fails, and the next attempt meets the same page. It is a variable for tests.
 var pageTime = time.Second
 
 // Serve answers a request of a Remote, as of exactly the txid that it names. It waits until that txid is applied. If
@@ -76,8 +77,11 @@ func (s *Share) answer(ctx context.Context, snap *snapshot, q *request) (p page,
 func scan(ctx context.Context, snap *pebblestate.Snapshot, q *request) (p page, _ error) {
 	size := 0
 	for _, keys := range q.ranges {
+		if err := ctx.Err(); err != nil {
+			return page{}, err
+		}
 		for row, err := range rowsIn(ctx, snap, q, keys) {
-			if err != nil {
+			if err := cmp.Or(err, ctx.Err()); err != nil {
 				return page{}, err
 			}
 			if len(p.rows) > 0 && (len(p.rows) >= q.limit || size >= pageBytes) {
