@@ -249,6 +249,7 @@ func (s *Snapshot) checkLocal(name string) error {
 func (s *Snapshot) slots() (Remote, Point) {
 	at := Point{s.v.placement.Generation, s.v.txid}
 	if r := s.db.opts.Remote; r != nil {
+		s.holdSlots(r, at)
 		return r, at
 	}
 	return noRemote{s.v.placement.refuse("read", "they cannot be read from "+s.db.opts.Dir)}, at

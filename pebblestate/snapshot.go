@@ -26,6 +26,7 @@ type Snapshot struct {
 	v     *version
 	close sync.Once
 	later *Snapshot // for a result of Retained, the snapshot that keeps it open
+	holds slotHolds
 }
 
 // Row is one key of a state with its value, both encoded. The caller owns both.
@@ -37,7 +38,7 @@ func (db *DB) Snapshot() (*Snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Snapshot{db: db, v: v}, nil
+	return &Snapshot{db: db, v: v, holds: slotHolds{open: true}}, nil
 }
 
 // Txid is the last txid that the snapshot holds.
@@ -51,7 +52,10 @@ func (s *Snapshot) Close() error {
 	if s.later != nil {
 		return s.later.Close()
 	}
-	s.close.Do(func() { s.db.release(s.v) })
+	s.close.Do(func() {
+		s.holds.close()
+		s.db.release(s.v)
+	})
 	return nil
 }
 

@@ -154,6 +154,8 @@ type cluster struct {
 	want     rows
 	last     protocol.Ref // committed
 	attempts uint32
+
+	beforeServe func(ctx context.Context, slot int, q request) // may be nil
 }
 
 func storeOn(fs vfs.FS, dir string) pebblestate.Options {
@@ -173,9 +175,7 @@ func newCluster(t *testing.T, seed uint64) *cluster {
 		}
 		return testHomes[name](key)
 	}
-	o.Remote = NewRemote(testSlots, home, func(ctx context.Context, slot int, request []byte) ([]byte, error) {
-		return c.shares[slot].Serve(ctx, request)
-	})
+	o.Remote = NewRemote(testSlots, home, c.askSlot)
 	var err error
 	c.master, err = pebblestate.Open(t.Context(), o)
 	c.must(err)
@@ -239,6 +239,17 @@ func (c *cluster) crashed(slot int) *vfs.MemFS {
 
 func (c *cluster) ask(ctx context.Context, request []byte) ([]byte, error) {
 	return c.seeder.Serve(ctx, c.master, request)
+}
+
+func (c *cluster) askSlot(ctx context.Context, slot int, request []byte) ([]byte, error) {
+	if c.beforeServe != nil {
+		q, err := decodeRequest(request)
+		if err != nil {
+			return nil, err
+		}
+		c.beforeServe(ctx, slot, q)
+	}
+	return c.shares[slot].Serve(ctx, request)
 }
 
 func placement(generation uint64, seeded bool) pebblestate.Placement {

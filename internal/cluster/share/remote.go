@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"context"
 	"sync"
+	"time"
 
+	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -60,6 +62,35 @@ func (r *remote) fetchAll(ctx context.Context, q request) ([]page, error) {
 		pages[slot], err = r.fetch(ctx, slot, q)
 		return err
 	})
+}
+
+// holdEvery is the time between two requests to keep a snapshot. Most reads end before the first.
+const holdEvery = keepSuperseded / 4
+
+// Hold makes all slots keep their snapshots of a point until release is called.
+func (r *remote) Hold(at pebblestate.Point) (release func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	ended := make(chan struct{})
+	start := time.AfterFunc(holdEvery, func() {
+		defer close(ended)
+		_ = r.each(ctx, func(ctx context.Context, slot int) error { return r.holdSlot(ctx, slot, at) }) // ctx has ended
+	})
+	return func() {
+		cancel()
+		if !start.Stop() {
+			<-ended
+		}
+	}
+}
+
+// holdSlot asks one slot to keep a snapshot, until ctx ends.
+func (r *remote) holdSlot(ctx context.Context, slot int, at pebblestate.Point) error {
+	for {
+		_, _ = r.fetch(ctx, slot, request{op: opHold, at: at}) // a read that needs this slot reports the failure
+		if err := delay.Sleep(ctx, holdEvery); err != nil {
+			return err
+		}
+	}
 }
 
 // Get implements pebblestate.Remote.
@@ -125,6 +156,7 @@ func (r *remote) DiskBytes(ctx context.Context, at pebblestate.Point, name strin
 
 // Copy implements pebblestate.Remote.
 func (r *remote) Copy(ctx context.Context, at pebblestate.Point, put pebblestate.PutRows) error {
+	defer r.Hold(at)()
 	var putting sync.Mutex
 	return r.each(ctx, func(ctx context.Context, slot int) (err error) {
 		for p := (page{more: true}); p.more && err == nil; {

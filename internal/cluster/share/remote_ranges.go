@@ -5,7 +5,6 @@ import (
 	"context"
 	"iter"
 	"slices"
-	"time"
 
 	"github.com/tridentd/tridentd/internal/base/quota"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -43,7 +42,7 @@ func (r *remote) Scan(
 func (r *remote) ReadRanges(
 	ctx context.Context, at pebblestate.Point, read pebblestate.SlotRead, yield func(pebblestate.Row) bool,
 ) error {
-	m := &merge{remote: r, at: at, read: read, memory: quota.Open(ctx), held: time.Now()}
+	m := &merge{remote: r, at: at, read: read, memory: quota.Open(ctx)}
 	defer m.memory.Release()
 	for len(m.read.Ranges) > 0 {
 		m.assignRanges()
@@ -74,7 +73,6 @@ type merge struct {
 	read    pebblestate.SlotRead // holds the ranges that have not been assigned to the streams
 	streams []stream             // by slot
 	memory  quota.Account
-	held    time.Time // when the slots were last asked to keep the snapshot
 }
 
 // stream is one slot's part of a merge.
@@ -142,18 +140,9 @@ func inOneShardOfIndex(keys pebblestate.Range) bool {
 }
 
 // refill fetches more rows. Slots run out of rows at about the same time, so it fetches from all that have few left
-// together. It also regularly asks all slots to keep the snapshot, for this read and for the ones that follow.
+// together.
 func (m *merge) refill(ctx context.Context) error {
-	hold := time.Since(m.held) > keepSuperseded/4
-	if hold {
-		m.held = time.Now()
-	}
 	err := m.each(ctx, func(ctx context.Context, slot int) error {
-		if hold {
-			if _, err := m.fetch(ctx, slot, request{op: opHold, at: m.at}); err != nil {
-				return err
-			}
-		}
 		if s := &m.streams[slot]; len(s.ranges) == 0 || len(s.rows) > s.full/2 {
 			return nil
 		}

@@ -3,10 +3,52 @@ package share
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/pebblestate"
 )
+
+func TestSlotsKeepTheRowsOfAReaderThatWaitsForASlowSlot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 5)
+		c.seed(1)
+		c.run(c.draw(20, 4))
+		snap, want := c.snapshot(c.master), c.want
+		at := pebblestate.Point{Generation: 1, Txid: snap.Txid()}
+		c.run(c.draw(20, 4))
+
+		var requests atomic.Int64
+		expire := func() {
+			for _, s := range c.shares {
+				s.history.expire(time.Now())
+			}
+		}
+		c.beforeServe = func(ctx context.Context, slot int, q request) {
+			requests.Add(1)
+			if slot == 0 && q.op != opHold {
+				_ = delay.Sleep(ctx, 2*keepPaged) // Serve reports the end of ctx
+				expire()
+			}
+		}
+		c.check(snap, want)
+		discard := func(string, []pebblestate.Row) error { return nil }
+		c.must(NewRemote(testSlots, nil, c.askSlot).Copy(t.Context(), at, discard))
+
+		requests.Store(0)
+		time.Sleep(2 * keepPaged)
+		if n := requests.Load(); n != 0 {
+			t.Errorf("the slots got %d requests after the last reader had ended", n)
+		}
+		expire()
+		_, err := c.shares[1].Serve(t.Context(), (&request{op: opHold, at: at}).encode())
+		wantError(t, err, batch.Transient, "no longer has the rows")
+	})
+}
 
 func TestASlotStopsAScanThatIsCancelled(t *testing.T) {
 	c := newCluster(t, 5)
