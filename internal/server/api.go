@@ -177,7 +177,6 @@ func (s *Server) streamRowsWithin(
 		rows.end()
 	case !out.sent:
 		w.Header().Del("Content-Disposition")
-		extendWriteDeadline(w, 0)
 		s.fail(w, err)
 	default:
 		s.log.Debug("a response failed after its first rows", "route", r.Pattern, "error", err)

@@ -126,7 +126,7 @@ func (c *Client) Query(ctx context.Context, name string, keys []string, w RowWri
 	if len(keys) > 0 {
 		u += "?" + url.Values{"key": keys, "spelling": {string(keytext.Of(ctx))}}.Encode()
 	}
-	resp, err := c.getRows(ctx, u, w)
+	resp, err := c.withoutTimeout().getRows(ctx, u, w) // the slots of a cluster may take long for the first rows
 	if err != nil {
 		return err
 	}

@@ -75,7 +75,6 @@ func (s *Server) call(b Answering, w http.ResponseWriter, r *http.Request) {
 	s.streamRows(w, r, acceptedRows(r), func(ctx context.Context, rows RowWriter) error {
 		ctx, cancel := context.WithTimeoutCause(ctx, timeout, errLate(c.Name, timeout))
 		defer cancel()
-		extendWriteDeadline(w, timeout)
 		err := b.Call(ctx, c, rows)
 		if errors.Is(err, context.DeadlineExceeded) {
 			return context.Cause(ctx)

@@ -62,10 +62,12 @@ func (s *Server) reading(w http.ResponseWriter, r *http.Request, limit time.Dura
 
 // fill calls read, which writes to s.
 func (s *stream) fill(read func(context.Context) error) (err error) {
+	s.suspendWriteDeadline()
 	if s.ctx.Err() == nil {
 		err = read(s.ctx)
 	}
 	s.complete = true
+	extendWriteDeadline(s.w, 0)
 	if s.ctx.Err() != nil {
 		return context.Cause(s.ctx)
 	}
@@ -95,7 +97,15 @@ func (s *stream) setWriting(writing bool) {
 	s.writing = writing
 	if writing {
 		extendWriteDeadline(s.w, 0)
+	} else if !s.complete {
+		s.suspendWriteDeadline()
 	}
+}
+
+// suspendWriteDeadline lets the store take any time for the next part. HTTP/2 resets a stream at its write deadline,
+// even if nothing is being written.
+func (s *stream) suspendWriteDeadline() {
+	_ = http.NewResponseController(s.w).SetWriteDeadline(time.Time{}) // as in extendWriteDeadline
 }
 
 func (s *stream) begin(contentType string) {

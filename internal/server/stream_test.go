@@ -4,12 +4,16 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net"
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -134,5 +138,59 @@ func TestRemovingATokenEndsItsDownloads(t *testing.T) {
 	writeFile(t, a.ReadTokenFile, wrongToken)
 	if err := <-result; batch.CodeOf(err) != batch.CodeUnauthorized {
 		t.Errorf("a request that writes nothing: %v", err)
+	}
+}
+
+// slowRows is a backend that pauses before the rows of a state, and again after it has sent a part of them.
+type slowRows struct{ *fakeBackend }
+
+const rowsBetweenPauses = streamBuffer // each takes more than a byte
+
+func (b slowRows) Query(_ context.Context, _ string, _ []string, w RowWriter) error {
+	err := w.Begin(3, wordColumns)
+	for i := 0; err == nil && i < 2*rowsBetweenPauses; i++ {
+		if i%rowsBetweenPauses == 0 {
+			time.Sleep(2 * writeTimeout)
+		}
+		err = w.Row(b.rows[0])
+	}
+	return err
+}
+
+type rowCounter int
+
+func (*rowCounter) Begin(batch.Txid, []state.Column) error { return nil }
+
+func (n *rowCounter) Row([]value.Value) error {
+	*n++
+	return nil
+}
+
+func TestAQueryWaitsForASlowStore(t *testing.T) {
+	for _, overHTTP2 := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			s := start(t, Config{Backend: slowRows{newBackend()}, Listen: ListenOff})
+			routes := http.NewServeMux()
+			routes.HandleFunc("/api/v1/states/{name}", s.query)
+			protocols := new(http.Protocols)
+			protocols.SetHTTP1(!overHTTP2)
+			protocols.SetUnencryptedHTTP2(overHTTP2)
+			socket := context.WithValue(t.Context(), viaSocket{}, true)
+			server := &http.Server{
+				Handler: routes, Protocols: protocols, ReadTimeout: readTimeout, WriteTimeout: writeTimeout,
+				BaseContext: func(net.Listener) context.Context { return socket },
+			}
+			defer server.Close()
+			l := make(pipeListener)
+			go server.Serve(l)
+			c := &Client{path: "pipe", base: "http://localhost"}
+			c.use(&http.Transport{DialContext: l.dial, Protocols: protocols})
+			defer c.Close()
+
+			var rows rowCounter
+			if err := c.Query(t.Context(), "counts", nil, &rows); err != nil || rows != 2*rowsBetweenPauses {
+				t.Errorf("over HTTP/2: %v; got %d rows and the error %v", overHTTP2, rows, err)
+			}
+		})
 	}
 }
