@@ -270,10 +270,11 @@ func (m *merge) open() error {
 			return err
 		}
 		c := &cursor{shard: shard, ahead: aheadMin}
-		// The last fetch may have reached the first row already. A seek would step over the same deleted rows again.
-		arrived := len(m.from) == 0 && m.it.Valid() && m.shardOfIter() >= shard
-		if !arrived {
-			m.it.SeekGE(m.at(shard, m.from))
+		// The iterator may have arrived already, for example by passing empty shards. A seek would then only repeat its
+		// work: load the same blocks, and step over the same deleted rows.
+		first := m.at(shard, m.from)
+		if !m.it.Valid() || bytes.Compare(m.it.Key(), first) < 0 {
+			m.it.SeekGE(first)
 		}
 		if !m.it.Valid() {
 			if err := m.it.Error(); err != nil {
