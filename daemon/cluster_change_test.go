@@ -187,7 +187,7 @@ func TestLargeNewRowsReachTheSlotsWithinAMemoryLimit(t *testing.T) {
 	s.awaitView(next, leastAmount)
 	s.Lacks(next.Log.String(), gathersAll)
 	got := next.Job.Succeeds("query", "--sql", "SELECT sum(length(text)) AS n FROM wide", "--format", "csv",
-		"--timeout", "5m") // the race detector slows this scan down 50 times
+		"--timeout", "5m") // under the race detector, Pebble overwrites each block that it frees byte by byte
 	s.Tells(got, fmt.Sprintln(len(s.amounts)*400_000))
 }
 

@@ -159,7 +159,6 @@ func (d dump) page(ctx context.Context, from cursor) (page, error) {
 		return page{}, err
 	}
 	p := page{shards: d.shards}
-	size := 0
 	hasReadShard := false
 	first, _ := slices.BinarySearch(names, from.state)
 	for _, name := range names[first:] {
@@ -169,28 +168,50 @@ func (d dump) page(ctx context.Context, from cursor) (page, error) {
 		if name != from.state {
 			from = cursor{state: name}
 		}
-		if len(p.rows) > 0 {
+		if len(p.rows) > 0 || hasReadShard && d.isLate() {
 			p.more, p.next = true, from
 			return p, nil
 		}
-		for p.state = name; from.shard < d.shards; from.shard, from.key = from.shard+1, nil {
-			if hasReadShard && d.isLate() { // many empty shards take long too
-				p.more, p.next = true, from
-				return p, nil
-			}
-			hasReadShard = true
-			for row, err := range d.snap.ScanShard(ctx, name, from.shard, from.key, nil) {
-				if err != nil {
-					return page{}, err
-				}
-				if size >= pageBytes || len(p.rows) > 0 && d.isLate() {
-					p.more, p.next = true, cursor{name, from.shard, row.Key}
-					return p, nil
-				}
-				p.rows = append(p.rows, row)
-				size += len(row.Key) + len(row.Value)
-			}
+		p.state = name
+		if err := d.readState(ctx, &p, from); err != nil {
+			return page{}, err
 		}
+		if p.more {
+			return p, nil
+		}
+		hasReadShard = true
 	}
 	return p, context.Cause(ctx)
+}
+
+// readState fills an empty page with the rows of one state, from a cursor on. It sets p.more if it ends before the
+// state does.
+func (d dump) readState(ctx context.Context, p *page, from cursor) error {
+	shards, err := pebblestate.NewShardScanner(d.snap, from.state)
+	if err != nil {
+		return err
+	}
+	defer shards.Close()
+	size := 0
+	for first := from.shard; from.shard < d.shards; from.shard, from.key = from.shard+1, nil {
+		if err := context.Cause(ctx); err != nil {
+			return err
+		}
+		if from.shard > first && d.isLate() { // many shards with only deleted rows take long too
+			p.more, p.next = true, from
+			return nil
+		}
+		for row, err := range shards.Scan(from.shard, from.key) {
+			if err != nil {
+				return err
+			}
+			if size >= pageBytes || len(p.rows) > 0 && d.isLate() {
+				p.more, p.next = true, cursor{from.state, from.shard, row.Key}
+				return nil
+			}
+			p.rows = append(p.rows, row)
+			size += len(row.Key) + len(row.Value)
+		}
+	}
+	return nil
 }
