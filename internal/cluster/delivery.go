@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/cluster/protocol"
+	"github.com/tridentd/tridentd/internal/cluster/share"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
 )
 
@@ -35,14 +36,21 @@ func (t *tenure) openTargets(ctx context.Context, generation uint64) {
 
 // deliver performs protocol.Deliver.
 func (t *tenure) deliver(ctx context.Context, ref protocol.Ref) {
-	targets, output := t.exec.Targets, t.share.Load().Output(ref)
-	t.start(func() error { return t.keepDelivering(ctx, targets, ref.Txid, output) }, t.machine.Delivered)
+	targets := t.exec.Targets
+	rows := t.share.Load()
+	output := rows.Output(ref)
+	t.start(func() error { return t.keepDelivering(ctx, targets, rows, ref.Txid, output) }, t.machine.Delivered)
 }
 
 // keepDelivering retries a delivery while its destination is unavailable. That is no fault of the worker: another owner
-// would have to restore the slot, only to meet the same failure.
-func (t *tenure) keepDelivering(ctx context.Context, targets *deliver.Slot, txid batch.Txid, output *spill.Blocks) error {
+// would have to restore the slot, only to meet the same failure. The slot cannot apply the batch meanwhile, so after
+// askLimit, reads no longer wait for that.
+func (t *tenure) keepDelivering(
+	ctx context.Context, targets *deliver.Slot, rows *share.Share, txid batch.Txid, output *spill.Blocks,
+) error {
 	defer t.undelivered.Store(nil)
+	defer rows.SetStalled(nil)
+	began := time.Now()
 	for wait := newBackOff(); ; {
 		err := targets.Deliver(ctx, txid, output)
 		if err == nil || ctx.Err() != nil || batch.KindOf(err) == batch.Permanent || errors.Is(err, deliver.ErrFenced) {
@@ -50,6 +58,9 @@ func (t *tenure) keepDelivering(ctx context.Context, targets *deliver.Slot, txid
 		}
 		d := wait.NextBackOff()
 		t.undelivered.Store(new(fmt.Sprintf("slot %d cannot deliver txid %d: %v", t.slot, txid, err)))
+		if time.Since(began) >= askLimit {
+			rows.SetStalled(fmt.Errorf("the output of txid %d cannot be delivered: %w", txid, err))
+		}
 		t.worker.cfg.Failed(err)
 		t.log.Warn("delivering committed output failed; trying again",
 			"txid", uint64(txid), "error", err, "backoff", d.Round(time.Millisecond))

@@ -24,6 +24,7 @@ type history struct {
 	kept       []*snapshot   // in txid order; the last is the current one
 	changed    chan struct{} // closed when kept grows or is cleared; nil while nobody waits
 	closed     bool
+	stalled    error // why the next txid cannot be expected soon; nil if it can
 }
 
 // snapshot's fields are guarded by history.mu.
@@ -98,6 +99,16 @@ func (h *history) drop(unwanted func(*snapshot) bool) {
 	})
 }
 
+// SetStalled makes requests fail with a cause, instead of waiting for a txid that the slot has not applied. With nil, they
+// wait again.
+func (s *Share) SetStalled(cause error) {
+	h := &s.history
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.stalled = cause
+	h.wake()
+}
+
 func (h *history) wake() {
 	if h.changed != nil {
 		close(h.changed)
@@ -129,6 +140,9 @@ func (h *history) find(slot int, at pebblestate.Point) (_ *snapshot, wait <-chan
 	case len(h.kept) > 0 && h.generation != at.Generation:
 		return nil, nil, unavailable("slot %d has the rows of generation %d, not %d", slot, h.generation, at.Generation)
 	case len(h.kept) == 0 || h.kept[len(h.kept)-1].Txid() < at.Txid:
+		if h.stalled != nil {
+			return nil, nil, unavailable("slot %d has not reached txid %d: %v", slot, at.Txid, h.stalled)
+		}
 		if h.changed == nil {
 			h.changed = make(chan struct{})
 		}

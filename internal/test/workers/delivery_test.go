@@ -1,6 +1,7 @@
 package workers
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/emitter"
@@ -360,6 +362,39 @@ func TestSlotsStayWhileTheirSinkIsDown(t *testing.T) {
 		t.Errorf("the slots' epochs have changed from %v to %v", before, out.claims())
 	}
 	out.check(t, count, func(int) bool { return true })
+}
+
+func TestAReadFailsWhileItsSlotCannotDeliver(t *testing.T) {
+	t.Parallel()
+	s, out := newSite(t), holding("commit")
+	p, in := s.reading(40, bySlotsOnCluster)
+	engine.To(in, "a", &out.parts)
+	engine.Aggregate(engine.GroupBy(in, func(v number) int { return v.N % groups }, "g"), "totals", agg.Count[number]("n"))
+	h := s.start(p, engine.Options{})
+	s.awaitUndelivered(h)
+	s.await("the commit", func() bool { return h.Status().Txid >= 1 })
+	read := func() error {
+		snap, err := h.Snapshot()
+		if err != nil {
+			return err
+		}
+		defer snap.Close()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		for _, err := range snap.Scan(ctx, "totals", nil, nil) {
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+
+	if err := read(); batch.CodeOf(err) != batch.CodeUnavailable || !strings.Contains(err.Error(), "cannot be delivered") {
+		t.Errorf("while the sink is down, the read ends with %v", err)
+	}
+	out.op.Store("")
+	s.await("a read after the outage", func() bool { return read() == nil })
+	s.stop(h)
 }
 
 func TestWorkersThatStopTogetherFinishTheirOutput(t *testing.T) {
