@@ -147,7 +147,8 @@ func (h *Handle) MemoryLimit() int64 { return h.memoryLimit }
 // with Options.Standby and with a journal (Ledger.In).
 func (h *Handle) OpensLate() bool { return h.run.OpensLate() }
 
-// Snapshot returns a view of all states as of the last committed batch. The caller closes it.
+// Snapshot returns a view of all states as of the last committed batch. The caller closes it. Until then the
+// store keeps those rows on disk, as do all slots of a cluster once one of them has been read.
 func (h *Handle) Snapshot() (*pebblestate.Snapshot, error) {
 	h.run.NoteRead()
 	return h.run.Store().Snapshot()

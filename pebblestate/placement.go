@@ -304,6 +304,9 @@ func addRemoteRows(ctx context.Context, s *Snapshot, p *pebble.DB) error {
 	}
 	if s.v.placement.Seeded {
 		r, at := s.slots()
+		if slots, ok := r.(holder); ok { // s is the store's own snapshot, which holds nothing itself
+			defer slots.Hold(at)()
+		}
 		var total int64 // a copy that filled the disk would stop the commits too
 		for _, name := range s.v.placement.States {
 			size, err := r.Size(ctx, at, name)

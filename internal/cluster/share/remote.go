@@ -73,7 +73,8 @@ func (r *remote) Hold(at pebblestate.Point) (release func()) {
 	ended := make(chan struct{})
 	start := time.AfterFunc(holdEvery, func() {
 		defer close(ended)
-		_ = r.each(ctx, func(ctx context.Context, slot int) error { return r.holdSlot(ctx, slot, at) }) // ctx has ended
+		// This fails only when release cancels ctx.
+		_ = r.each(ctx, func(ctx context.Context, slot int) error { return r.holdSlot(ctx, slot, at) })
 	})
 	return func() {
 		cancel()
@@ -156,7 +157,6 @@ func (r *remote) DiskBytes(ctx context.Context, at pebblestate.Point, name strin
 
 // Copy implements pebblestate.Remote.
 func (r *remote) Copy(ctx context.Context, at pebblestate.Point, put pebblestate.PutRows) error {
-	defer r.Hold(at)()
 	var putting sync.Mutex
 	return r.each(ctx, func(ctx context.Context, slot int) (err error) {
 		for p := (page{more: true}); p.more && err == nil; {

@@ -3,6 +3,7 @@ package share
 import (
 	"context"
 	"errors"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -36,8 +37,6 @@ func TestSlotsKeepTheRowsOfAReaderThatWaitsForASlowSlot(t *testing.T) {
 			}
 		}
 		c.check(snap, want)
-		discard := func(string, []pebblestate.Row) error { return nil }
-		c.must(NewRemote(testSlots, nil, c.askSlot).Copy(t.Context(), at, discard))
 
 		requests.Store(0)
 		time.Sleep(2 * keepPaged)
@@ -62,4 +61,29 @@ func TestASlotStopsAScanThatIsCancelled(t *testing.T) {
 	if _, err := c.shares[0].Serve(cancelled, q.encode()); !errors.Is(err, context.Canceled) {
 		t.Errorf("the scan ends with %v", err)
 	}
+}
+
+func TestSlotsKeepTheRowsOfACheckpointWhileOneReportsItsSize(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 5)
+		c.seed(1)
+		c.run(c.draw(20, 4))
+
+		var once sync.Once
+		c.beforeServe = func(ctx context.Context, slot int, q request) {
+			if slot != 0 || q.op != opSize {
+				return
+			}
+			once.Do(func() {
+				c.run(c.draw(20, 4))
+				_ = delay.Sleep(ctx, 2*keepPaged) // Serve reports the end of ctx
+				for _, s := range c.shares {
+					s.history.expire(time.Now())
+				}
+			})
+		}
+		if _, err := c.master.Checkpoint(t.Context(), "/copy"); err != nil {
+			t.Error(err)
+		}
+	})
 }
