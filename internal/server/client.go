@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/internal/base/keytext"
 	"github.com/tridentd/tridentd/state"
 )
@@ -93,11 +94,31 @@ func (c *Client) use(t *http.Transport) {
 }
 
 // withoutTimeout returns a copy of c that waits indefinitely for a response. Use it where the daemon enforces a
-// timeout.
+// timeout, or together with probe.
 func (c *Client) withoutTimeout() *Client {
 	p := *c
 	p.http = c.slow
 	return &p
+}
+
+// probeInterval is the time between two checks that the daemon is still running while it works on a slow request.
+const probeInterval = 5 * time.Second
+
+// probe checks regularly that the daemon responds, until stop is called. If it does not, probe calls fail.
+func (c *Client) probe(ctx context.Context, fail func(error)) (stop func()) {
+	ctx, stop = context.WithCancel(ctx)
+	go func() {
+		for delay.Sleep(ctx, probeInterval) == nil {
+			resp, err := c.do(ctx, http.MethodGet, "/healthz", jsonType)
+			if err == nil {
+				resp.Body.Close()
+			}
+			if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
+				fail(fmt.Errorf("the daemon has not responded for %s", writeTimeout))
+			}
+		}
+	}()
+	return stop
 }
 
 // Close releases connections.
@@ -126,7 +147,12 @@ func (c *Client) Query(ctx context.Context, name string, keys []string, w RowWri
 	if len(keys) > 0 {
 		u += "?" + url.Values{"key": keys, "spelling": {string(keytext.Of(ctx))}}.Encode()
 	}
-	resp, err := c.withoutTimeout().getRows(ctx, u, w) // the slots of a cluster may take long for the first rows
+	// The slots of a cluster may take any time for the first rows, so wait for as long as the daemon is responsive.
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	stopProbing := c.probe(ctx, cancel)
+	resp, err := c.withoutTimeout().getRows(ctx, u, w)
+	stopProbing()
 	if err != nil {
 		return err
 	}

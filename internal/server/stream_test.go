@@ -194,3 +194,24 @@ func TestAQueryWaitsForASlowStore(t *testing.T) {
 		})
 	}
 }
+
+func TestAQueryDoesNotWaitForAFrozenDaemon(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		frozen := func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }
+		server := &http.Server{Handler: http.HandlerFunc(frozen)}
+		defer server.Close()
+		l := make(pipeListener)
+		go server.Serve(l)
+		c := &Client{path: "pipe", base: "http://localhost"}
+		c.use(&http.Transport{DialContext: l.dial})
+		defer c.Close()
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		began := time.Now()
+		err := c.Query(ctx, "counts", nil, new(rowCounter))
+		if took := time.Since(began); err == nil || took > probeInterval+writeTimeout {
+			t.Errorf("the query ends after %s with the error %v", took, err)
+		}
+	})
+}
