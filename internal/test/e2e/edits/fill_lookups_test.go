@@ -101,7 +101,7 @@ func TestAFillRepeatsTheLookupsInATableThatWasEmptyAtFirst(t *testing.T) {
 		edit(lookupVersion{hasTable: true, looksUp: true})
 		s.Produce("orders", `{"customer":"c0","amount":1}`)
 		j.Run(0)
-		s.Produce("customers", `{"id":"c0"}`, `{"id":"c1"}`, `{"id":"c2"}`)
+		s.Produce("customers", `{"id":"c0","city":"a"}`, `{"id":"c1","city":"b"}`, `{"id":"c2","city":"c"}`)
 		j.Run(0) // within one run, either topic can be read first
 		s.trade(j)
 		j.Holds("known", "true,8")
