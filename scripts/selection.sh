@@ -19,7 +19,7 @@ tagged_tests() {
 }
 
 # select_affected sets PACKAGES to those that the changes after $SINCE can affect, and deselects the parts that have no
-# test in them. It ends the script if nothing has changed.
+# test in them. It ends the script if no test remains.
 select_affected() {
   local part affected files
   for part in quick $LATER; do
@@ -40,4 +40,9 @@ select_affected() {
   done
   grep -qx "$MODULE/coordinator/coordtest" <<<"$affected" || EXCEPT+=,sim
   grep -qx "$MODULE/cmd/tridentd" <<<"$affected" || EXCEPT+=,console
+  for part in $ALL; do
+    if selected "$part"; then return 0; fi
+  done
+  echo "scripts/test: those packages have no test in the selected parts, so no test has run"
+  exit 0
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -11,16 +12,19 @@ import (
 )
 
 var (
-	// leavesDirectory matches a test that may read files outside its package: through a path that begins with "..",
-	// through the root of the repository, through the helper that follows a page of the manual, or through the go command.
-	leavesDirectory = regexp.MustCompile(`"\.\.[/"]|testenv\.Root\(|\.FollowPage\(|Command(Context)?\(.*"go"`)
+	// readsOutsidePackage matches a test that may read files outside its package: through a path that begins with
+	// "..", the root of the repository, the helper that follows a page of the manual, or the go command.
+	readsOutsidePackage = regexp.MustCompile(`"\.\.[/"]|testenv\.Root\(|\.FollowPage\(|Command(Context)?\(.*"go"`)
 
-	// namesGo matches a test that names a Go file or the go command.
-	namesGo = regexp.MustCompile(`[."]go"`)
+	// mentionsGoSource matches a test that names a Go file or the go command.
+	mentionsGoSource = regexp.MustCompile(`[."]go"`)
 )
 
 // module holds the packages of the module in the working directory, in the order of their import paths.
 type module []*goPackage
+
+// importPath returns the import path of a directory, which need not exist any more.
+func (m module) importPath(dir string) string { return path.Join(m[0].Module.Path, dir) }
 
 // goPackage is a package of the module. go list fills the exported fields.
 type goPackage struct {
@@ -32,6 +36,7 @@ type goPackage struct {
 	TestGoFiles   []string
 	XTestGoFiles  []string
 	EmbedPatterns []string
+	Module        struct{ Path string }
 
 	readsOtherFiles  bool // its tests may read files outside Dir
 	readsOtherSource bool // those may be Go files
@@ -42,7 +47,7 @@ func loadModule(tags string) (module, error) {
 	if err != nil {
 		return nil, err
 	}
-	const fields = "ImportPath,Dir,Imports,TestImports,XTestImports,TestGoFiles,XTestGoFiles,EmbedPatterns"
+	const fields = "ImportPath,Dir,Imports,TestImports,XTestImports,TestGoFiles,XTestGoFiles,EmbedPatterns,Module"
 	listing, err := output("go", "list", "-e", "-tags", tags, "-json="+fields, "./...")
 	if err != nil {
 		return nil, err
@@ -68,9 +73,9 @@ func (p *goPackage) inspect(root string) error {
 		if err != nil {
 			return err
 		}
-		if leavesDirectory.Match(text) {
+		if readsOutsidePackage.Match(text) {
 			p.readsOtherFiles = true
-			p.readsOtherSource = p.readsOtherSource || namesGo.Match(text)
+			p.readsOtherSource = p.readsOtherSource || mentionsGoSource.Match(text)
 		}
 	}
 	dir, err := filepath.Rel(root, p.Dir)
