@@ -24,7 +24,7 @@ compile_with() {
 
 # use_test_build sets the compiler flags that scripts/test and .ci/run share.
 use_test_build() {
-  # With -trimpath, all checkouts share compiled packages with each other and with scripts/build.
+  # With -trimpath, all checkouts share compiled packages, and .ci/run can reuse them for scripts/build.
   GOFLAGS+=" -trimpath -tags=$NO_C_ZSTD '-gcflags=all=$LEAN_COMPILE'"
 
   # Without inlining, these compile in two thirds of the time. cmd/tridentd imports none of them.
