@@ -25,7 +25,7 @@ func rowSnapshotOf(v *version) *pebble.Snapshot { return snapshotOf(cmp.Or(v.hos
 
 func iteratorOf(c *Cursor) *pebble.Iterator { return c.it.(*pebble.Iterator) }
 
-func scanIteratorOf(c *ShardScanner) *pebble.Iterator { return c.it.(*pebble.Iterator) }
+func shardScannerIterator(c *ShardScanner) *pebble.Iterator { return c.it.(*pebble.Iterator) }
 
 // tableOptionsOf returns the options of the tables that are ingested.
 func tableOptionsOf(db *DB) sstable.WriterOptions { return db.tables.(sstable.WriterOptions) }

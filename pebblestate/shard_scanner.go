@@ -18,7 +18,7 @@ import (
 type ShardScanner struct {
 	snap  *Snapshot
 	table *table
-	it    io.Closer // see scanIteratorOf; nil if the state does not exist
+	it    io.Closer // see shardScannerIterator; nil if the state does not exist
 }
 
 // NewShardScanner returns a scanner of a state that is not InSlots.
@@ -45,7 +45,7 @@ func (c *ShardScanner) Scan(shard int, from []byte) iter.Seq2[Row, error] {
 			return
 		}
 		db := c.snap.db
-		it := scanIteratorOf(c)
+		it := shardScannerIterator(c)
 		prefix := appendShard(slices.Clone(c.table.prefix), shard)
 		limit := enc.PrefixEnd(prefix)
 		at := it.SeekGEWithLimit(slices.Concat(prefix, from), limit)
@@ -69,6 +69,6 @@ func (c *ShardScanner) Close() {
 	if c.it == nil {
 		return
 	}
-	noteScan(c.snap.db, c.table.prefix, scanIteratorOf(c))
+	noteScan(c.snap.db, c.table.prefix, shardScannerIterator(c))
 	_ = c.it.Close() // Scan has reported its error
 }

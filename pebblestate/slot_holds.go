@@ -8,10 +8,10 @@ type holder interface {
 	Hold(at Point) (release func())
 }
 
-// slotHolds has the points at which a snapshot, or one that it retains, has read the slots.
+// slotHolds has the points at which a snapshot has read the slots, including those of its Retained snapshots.
 type slotHolds struct {
 	mu       sync.Mutex // guards the fields below; a leaf
-	open     bool       // false after close, and for the store's own snapshots, which are never closed
+	enabled  bool       // false after close, and for the store's own snapshots, which are never closed
 	releases map[Point]func()
 }
 
@@ -28,7 +28,7 @@ func (s *Snapshot) holdSlots(r Remote, at Point) {
 	h := &s.holds
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if !h.open || h.releases[at] != nil {
+	if !h.enabled || h.releases[at] != nil {
 		return
 	}
 	if h.releases == nil {
@@ -41,7 +41,7 @@ func (h *slotHolds) close() {
 	h.mu.Lock()
 	releases := h.releases
 	h.releases = nil
-	h.open = false
+	h.enabled = false
 	h.mu.Unlock()
 	for _, release := range releases { // order: they are independent
 		release()

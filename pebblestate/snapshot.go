@@ -38,7 +38,7 @@ func (db *DB) Snapshot() (*Snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Snapshot{db: db, v: v, holds: slotHolds{open: true}}, nil
+	return &Snapshot{db: db, v: v, holds: slotHolds{enabled: true}}, nil
 }
 
 // Txid is the last txid that the snapshot holds.

@@ -46,8 +46,7 @@ const (
 const (
 	// askAgain is the time after which an unanswered question is repeated.
 	askAgain = 2 * time.Second
-	// askLimit is how long a process waits without hearing from another. A question then fails, and a recipient stops
-	// working on one that has not been repeated.
+	// askLimit is the timeout of ask. A recipient also cancels a question that is not repeated within it.
 	askLimit = 20 * time.Second
 )
 
@@ -78,11 +77,11 @@ type post struct {
 	stopAnswers func()
 	local       map[int]*address // by slot, or protocol.ToMaster
 	waiting     map[uint64]chan answer
-	serving     map[uint64]*service // by the id of the question
+	serving     map[uint64]*pendingAnswer // by the id of the question
 }
 
-// service is the work on a question of another process.
-type service struct {
+// pendingAnswer is the work on a question of another process.
+type pendingAnswer struct {
 	cancel context.CancelFunc
 	expiry *time.Timer // calls cancel, unless the question is repeated
 }
@@ -103,7 +102,7 @@ func newPost(o fabric.Options, hear func(broadcast []byte)) *post {
 	return &post{
 		slots: o.Slots, answers: o.Inboxes() - 1 - rand.IntN(max(o.Slots-1, 1)), log: o.Logger,
 		version: xxhash.Sum64String(o.Version), hear: hear,
-		local: map[int]*address{}, waiting: map[uint64]chan answer{}, serving: map[uint64]*service{},
+		local: map[int]*address{}, waiting: map[uint64]chan answer{}, serving: map[uint64]*pendingAnswer{},
 	}
 }
 
@@ -248,7 +247,7 @@ func (p *post) askWithoutLimit(ctx context.Context, to int, about subject, reque
 	p.mu.Lock()
 	p.waiting[id] = answered
 	p.mu.Unlock()
-	unanswered := 0 // the copies of the question that another process may be working on
+	unanswered := 0 // questions sent minus answers received; if any remain, the question is withdrawn
 	defer func() {
 		p.mu.Lock()
 		delete(p.waiting, id)
@@ -302,10 +301,10 @@ func (p *post) serve(ctx context.Context, member fabric.Member, r recipient, in 
 		return
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	s := &service{cancel: cancel, expiry: time.AfterFunc(askLimit, cancel)}
+	s := &pendingAnswer{cancel: cancel, expiry: time.AfterFunc(askLimit, cancel)}
 	p.serving[id] = s
 	go func() {
-		defer p.endService(id, s)
+		defer p.finishAnswer(id, s)
 		body, err := r.answer(ctx, about, in.Rest())
 		if errors.Is(err, errNotYet) || ctx.Err() != nil {
 			return
@@ -327,7 +326,7 @@ func (p *post) stopServing(id uint64) {
 	}
 }
 
-func (p *post) endService(id uint64, s *service) {
+func (p *post) finishAnswer(id uint64, s *pendingAnswer) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.serving, id)

@@ -102,8 +102,8 @@ func (s *stream) setWriting(writing bool) {
 	}
 }
 
-// suspendWriteDeadline lets the store take any time for the next part. HTTP/2 resets a stream at its write deadline,
-// even if nothing is being written.
+// suspendWriteDeadline clears the write deadline while the handler waits for the store. HTTP/2 resets a stream at its
+// write deadline, even if nothing is being written.
 func (s *stream) suspendWriteDeadline() {
 	_ = http.NewResponseController(s.w).SetWriteDeadline(time.Time{}) // as in extendWriteDeadline
 }

@@ -79,7 +79,7 @@ func TestReduceKeepsWhatAFailureNeeds(t *testing.T) {
 	}
 }
 
-// Otherwise a renamed test would fail only the later commit whose seeds choose it.
+// Otherwise a renamed test would fail only a later run whose seeds choose it.
 func TestTheListedTestsExist(t *testing.T) {
 	for _, listed := range tests {
 		declares := func(file string) bool {

@@ -159,7 +159,7 @@ func (d dump) page(ctx context.Context, from cursor) (page, error) {
 		return page{}, err
 	}
 	p := page{shards: d.shards}
-	hasReadShard := false
+	hasReadState := false
 	first, _ := slices.BinarySearch(names, from.state)
 	for _, name := range names[first:] {
 		if d.states != nil && !d.states[name] {
@@ -168,7 +168,7 @@ func (d dump) page(ctx context.Context, from cursor) (page, error) {
 		if name != from.state {
 			from = cursor{state: name}
 		}
-		if len(p.rows) > 0 || hasReadShard && d.isLate() {
+		if len(p.rows) > 0 || hasReadState && d.isLate() {
 			p.more, p.next = true, from
 			return p, nil
 		}
@@ -179,7 +179,7 @@ func (d dump) page(ctx context.Context, from cursor) (page, error) {
 		if p.more {
 			return p, nil
 		}
-		hasReadShard = true
+		hasReadState = true
 	}
 	return p, context.Cause(ctx)
 }

@@ -32,7 +32,7 @@ type sources struct {
 
 // RestAfter is the number of misses after which the planner skips a source until it signals, so that tables which
 // rarely change add nothing to the cost of a batch. A source that often changes is still polled, so its data gets into
-// the next batch without waiting for the goroutine that forwards its signal.
+// the next batch without waiting for the goroutine that forwards its signal. It is exported for tests.
 const RestAfter = 64
 
 func newSources(n int, pacer *pace.Pacer) *sources {

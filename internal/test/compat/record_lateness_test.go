@@ -41,7 +41,7 @@ func (in input) addEvent(file, team string, id, minute int) {
 	in.add(file, `{"id":%d,"team":%q,"points":%d,"till":%d,"at":%q}`, id, team, 1+id*id%7, id*id%3, atMinute(minute))
 }
 
-// scores suit an allowed lateness of 30 minutes, and sessions with a gap of 4 minutes.
+// scores adds records for an allowed lateness of 30 minutes, and sessions with a gap of 4 minutes.
 func (l *latenessInput) scores() {
 	l.early.addEvents(scores, "red", 1, 3, 12, 18, 21, 31, 37, 41)
 	l.early.addEvents(scores, "blue", 2, 14, 23, 43)
@@ -62,7 +62,7 @@ func (l *latenessInput) addTooLate() {
 	l.resumed.addEvents(scores, "blue", -40)
 }
 
-// sales are in order, and suit a deduplication with a TTL of 10 minutes. Each part but the first begins with a
+// sales adds records in order, for a deduplication with a TTL of 10 minutes. Each part but the first begins with a
 // duplicate of the last sale, and ends with an id whose TTL has passed.
 func (l *latenessInput) sales() {
 	add := func(in input, from, to int) {

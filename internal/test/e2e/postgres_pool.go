@@ -99,9 +99,9 @@ func (c pooledConn) readSettings(ctx context.Context) (string, error) {
 	return string(results[0].Rows[0][0]), nil
 }
 
-// reset has the effects that closing the connection would have, and reports whether it can be used again. It cannot
-// inside a transaction, or before PostgreSQL 15, which added the function that publishes a session's statistics. The
-// PostgreSQL source reads those.
+// reset has the effects that closing the connection would have. That includes publishing the session's statistics, which
+// the PostgreSQL source reads. It reports whether the connection can be reused. That is impossible inside a transaction,
+// and before PostgreSQL 15, which lacks pg_stat_force_next_flush.
 func (c pooledConn) reset(ctx context.Context) bool {
 	for _, statement := range []string{"DISCARD ALL", "SELECT pg_catalog.pg_stat_force_next_flush()"} {
 		if _, err := c.conn.PgConn().Exec(ctx, statement).ReadAll(); err != nil {

@@ -4,7 +4,7 @@
 // while tridentd processes use that set in every way they can. Results must be exact, and each use must advance within
 // 30 seconds of when a new client could. With -v the test logs those times.
 //
-// The test needs TRIDENTD_TEST_FULL=1. It runs all cells, or with -cells N that many short ones, chosen by the commit:
+// The test needs TRIDENTD_TEST_FULL=1. It runs all cells, or with -cells N that many short ones, chosen by the seed:
 //
 //	TRIDENTD_TEST_FULL=1 go test -v -timeout 0 -tags realkafka -run TestOutage/kafka ./internal/test/outage
 package outage

@@ -11,7 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/test/testenv"
 )
 
-var cellCount = flag.Int("cells", 0, "run only this many cells, chosen by the commit; 0 runs all")
+var cellCount = flag.Int("cells", 0, "run only this many cells, chosen by the first seed; 0 runs all")
 
 // table holds the cells by name, such as "kafka/paused/broker-1". The file of each row adds its own in init. A cell
 // starts its own servers, and should take about a minute.
