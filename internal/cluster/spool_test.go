@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/effort"
 	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/base/spill/spilltest"
+	"github.com/tridentd/tridentd/internal/cluster/share"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/internal/runtime/monitor"
@@ -97,7 +98,7 @@ func TestATemporaryFileThatFailsOutsideAStepDoesNotStopTheWorker(t *testing.T) {
 
 	slot := newTenure(new(owner), 1, nil)
 	slot.start(
-		func() error { return slot.keepDelivering(t.Context(), new(deliver.Slot), 1, output) },
+		func() error { return slot.keepDelivering(t.Context(), new(deliver.Slot), new(share.Share), 1, output) },
 		func() { t.Error("damaged output counts as delivered") },
 	)
 	slot.tasks.Wait()
