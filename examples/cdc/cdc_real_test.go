@@ -285,6 +285,18 @@ func TestRevenueFollowsTheDatabase(t *testing.T) {
 	}
 
 	awaitEqual()
+	// A connector that has stored no offset after its snapshot takes a new one at its next start, which stops the
+	// pipelines. It confirms an offset to its replication slot once it has stored it.
+	afterSnapshot := source.text("SELECT pg_current_wal_insert_lsn()::text")
+	awaitStoredOffset := func() {
+		t.Helper()
+		await(func() string {
+			if source.text("SELECT count(*) FROM pg_replication_slots WHERE confirmed_flush_lsn > '"+afterSnapshot+"'") == "0" {
+				return "Debezium has stored no offset after its snapshot"
+			}
+			return ""
+		})
+	}
 	for round := range 12 {
 		source.change(r, 10)
 		if round%5 == 2 {
@@ -299,6 +311,7 @@ func TestRevenueFollowsTheDatabase(t *testing.T) {
 			awaitEqual()
 		}
 		if round%4 == 3 && round < 11 { // it repeats the events since it last stored its offsets
+			awaitStoredOffset()
 			debezium.restart()
 		}
 	}
