@@ -24,6 +24,7 @@ var project = map[string]string{
 	"user/user_test.go":               "//go:build server\n\npackage user_test\nimport _ `m/helper`\n",
 	"manual/manual_test.go":           "package manual\nconst page = \"../docs/page.md\"\n",
 	"source/source_test.go":           "package source\nconst file = \"../helper/helper.go\"\n",
+	"names/names_test.go":             "package names\nconst files = \"../base/*_test.go\"\n",
 	"internal/test/lint/lint_test.go": "package lint\n",
 }
 
@@ -39,18 +40,18 @@ func TestWhichTestsAChangeAffects(t *testing.T) {
 	const deleted = ""
 	for _, c := range []struct{ file, text, want string }{
 		{"base/base.go", project["base/base.go"], ""},
-		{"base/base.go", "package base // changed\n", "base lint source top"},
-		{"base/more.go", deleted, "base lint source top"},
-		{"base/fast.s", "// assembly\n", "base lint manual source top"},
-		{"helper/helper.go", deleted, "lint source user"},
-		{"base/new.go", "package base\n", "base lint source top"},
-		{"base/base_test.go", "package base // changed\n", "base lint source"},
-		{"base/testdata/rows.csv", "b\n", "base lint manual source"},
-		{"middle/web/index.html", "<div>\n", "lint manual source top"},
-		{"top/top.go", "package top\n", "lint source top"},
-		{"helper/helper.go", "package helper // changed\n", "lint source user"},
-		{"docs/page.md", "Another page.\n", "lint manual source"},
-		{"go.mod", "module m // changed\n", "base lint manual source top user"},
+		{"base/base.go", "package base // changed\n", "base lint names source top"},
+		{"base/more.go", deleted, "base lint names source top"},
+		{"base/fast.s", "// assembly\n", "base lint manual names source top"},
+		{"helper/helper.go", deleted, "lint names source user"},
+		{"base/new.go", "package base\n", "base lint names source top"},
+		{"base/base_test.go", "package base // changed\n", "base lint names"},
+		{"base/testdata/rows.csv", "b\n", "base lint manual names source"},
+		{"middle/web/index.html", "<div>\n", "lint manual names source top"},
+		{"top/top.go", "package top\n", "lint names source top"},
+		{"helper/helper.go", "package helper // changed\n", "lint names source user"},
+		{"docs/page.md", "Another page.\n", "lint manual names source"},
+		{"go.mod", "module m // changed\n", "base lint manual names source top user"},
 	} {
 		if c.text == deleted {
 			git(t, "rm", c.file)

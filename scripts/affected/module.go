@@ -18,6 +18,9 @@ var (
 
 	// mentionsGoSource matches a test that names a Go file or the go command.
 	mentionsGoSource = regexp.MustCompile(`[."]go"`)
+
+	// mentionsTestFiles matches a test that searches for test files.
+	mentionsTestFiles = regexp.MustCompile(`\*_test\.go"`)
 )
 
 // module holds the packages of the module in the working directory, in the order of their import paths.
@@ -40,6 +43,7 @@ type goPackage struct {
 
 	readsOtherFiles  bool // its tests may read files outside Dir
 	readsOtherSource bool // those may be Go files
+	readsOtherTests  bool // those may be test files
 }
 
 func loadModule(tags string) (module, error) {
@@ -76,6 +80,7 @@ func (p *goPackage) inspect(root string) error {
 		if readsOutsidePackage.Match(text) {
 			p.readsOtherFiles = true
 			p.readsOtherSource = p.readsOtherSource || mentionsGoSource.Match(text)
+			p.readsOtherTests = p.readsOtherTests || mentionsTestFiles.Match(text)
 		}
 	}
 	dir, err := filepath.Rel(root, p.Dir)

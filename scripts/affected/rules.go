@@ -63,7 +63,7 @@ func (p *goPackage) testsMayRead(file string) bool {
 	case p.Dir == lintDir || slices.ContainsFunc(affectsAllTests, hasPrefix):
 		return true
 	case isTest(file):
-		return path.Dir(file) == p.Dir || hasPrefix(p.Dir+"/testdata/") || p.readsOtherSource
+		return path.Dir(file) == p.Dir || hasPrefix(p.Dir+"/testdata/") || p.readsOtherTests
 	case p.contains(file):
 		return true
 	case path.Ext(file) == ".go":
