@@ -3,7 +3,8 @@
 //
 //	go run ./scripts/affected -tags realsql HEAD
 //
-// Run it in the root of the repository. In doubt, it prints a package.
+// Run it in the root of the repository. It follows imports exactly, but recognizes the tests that read other directories
+// only by patterns in their source.
 package main
 
 import (
