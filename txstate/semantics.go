@@ -33,9 +33,11 @@ const (
 	Semantics9 Semantics = 9
 	// Semantics10 is the first version under which no state keeps an earlier meaning.
 	Semantics10 Semantics = 10
+	// Semantics11 includes the corrections that docs/internals/format.md lists for version 11.
+	Semantics11 Semantics = 11
 
 	// CurrentSemantics is the version of new batches. Its value grows from release to release.
-	CurrentSemantics = Semantics10
+	CurrentSemantics = Semantics11
 )
 
 // SemanticsOf returns the version of a committed entry, or CurrentSemantics if the store does not hold that entry.
