@@ -3,7 +3,6 @@
 package compat
 
 import (
-	"cmp"
 	"os"
 	"path/filepath"
 	"strings"
@@ -27,8 +26,9 @@ var outdatedStates = []struct {
 	withoutInput         remedyWithoutInput
 	// member and suspect are arguments of markAsSuspect, for a fault that no recorded store has.
 	member, suspect string
-	// alone, if set, is the new pipeline to compare with, in place of the fixture's.
-	alone string
+	// query, if set, computes the expected rows from another state of the same store. A new pipeline is no reference
+	// for a state that lacks late rows, because which rows are late depends on where its batches end.
+	query string
 }{
 	{fixture: "7c4376b5/operators-yaml", step: "event-ttl", state: "expiring"},
 	{fixture: "7c4376b5/large-yaml", step: "event-ttl", state: "expiring_list"},
@@ -36,7 +36,7 @@ var outdatedStates = []struct {
 	{fixture: "f7d0d45/chained", step: "retractions", state: "all", withoutInput: filledFromRows},
 	{
 		fixture: "f7d0d45/operators-yaml", step: "retractions", state: "sliding_updates", withoutInput: refused,
-		alone: slidingUpdatesAlone,
+		query: `SELECT count(*) AS updates, max("rows") AS largest FROM sliding`,
 	},
 	{fixture: "5435f998/large-yaml", step: "large-join-keys", state: "join_in_trees"},
 	{
@@ -49,37 +49,16 @@ var outdatedStates = []struct {
 	},
 }
 
-// slidingUpdatesAlone has the two streams of operators.yaml that compute sliding_updates. It reads its files side by side,
-// as the recorded batches have, so the same rows are late. The whole pipeline would read them in the order of their names.
-const slidingUpdatesAlone = `pipeline: operators
-batch: {max_records: 12}
-on_bad_record: skip
-sources:
-  events:
-    file: {paths: [in/events-*.jsonl]}
-    decode: json
-    types: {id: string, user: string, kind: string, tags: string, code: string, amount: decimal, n: int, ratio: float, at: timestamp}
-    time: {field: at, lateness: 2m, idle: 36500d, future: 1h}
-streams:
-  sliding:
-    from: events
-    steps:
-      - window: {sliding: 20m, every: 10m, offset: 1m, retention: 36500d}
-      - aggregate: {rows: count()}
-        emit: updates
-  sliding_updates:
-    from: sliding
-    steps:
-      - aggregate: {updates: count(), largest: max(rows)}
-`
-
 func TestOutdatedStatesGetTheRowsOfANewPipeline(t *testing.T) {
 	t.Parallel()
 	for _, c := range outdatedStates {
 		t.Run(c.step+"/"+c.fixture, func(t *testing.T) {
 			t.Parallel()
 			table := "state " + c.state
-			want := resumeAsNew(t, c.fixture, c.alone).read(table)
+			var want []row
+			if c.query == "" {
+				want = resumeAsNew(t, c.fixture).read(table)
+			}
 			for _, hasInput := range []bool{true, false} {
 				w := unpack(t, c.fixture)
 				if c.member != "" {
@@ -101,23 +80,25 @@ func TestOutdatedStatesGetTheRowsOfANewPipeline(t *testing.T) {
 				if isAccepted := !hasInput && c.withoutInput == accepted; (mark.Kind == plan.Accepted) != isAccepted {
 					t.Errorf("with input %t, the state has the mark %q", hasInput, mark.Kind)
 				}
+				if c.query != "" {
+					want = w.read("sql " + c.query)
+				}
 				if d := difference(w.read(table), want, nil); d != "" || len(want) == 0 {
-					t.Errorf("with input %t, the state differs from the %d rows of a new pipeline: %s", hasInput, len(want), d)
+					t.Errorf("with input %t, the state differs from the %d expected rows: %s", hasInput, len(want), d)
 				}
 			}
 		})
 	}
 }
 
-// resumeAsNew runs the YAML pipeline of a fixture over all its input, with a new store and without its sinks. If
-// other is set, it runs that pipeline instead.
-func resumeAsNew(t *testing.T, fixture, other string) *workspace {
+// resumeAsNew runs the YAML pipeline of a fixture over all its input, with a new store and without its sinks.
+func resumeAsNew(t *testing.T, fixture string) *workspace {
 	t.Helper()
 	w := unpack(t, fixture)
 	check(t, os.RemoveAll(w.path(dataDir)))
 	check(t, os.RemoveAll(w.path("out.db")))
 	text, _, _ := strings.Cut(string(readFile(t, w.path(w.Pipeline))), "\nsinks:")
-	writeFile(t, w.path(w.Pipeline), []byte(cmp.Or(other, text)))
+	writeFile(t, w.path(w.Pipeline), []byte(text))
 	w.do(runLine)
 	w.resume()
 	return w
