@@ -160,7 +160,7 @@ linters:
         source: sqldb\.(Texts|Pairs|ScanColumns)\(
       # Clocks and random numbers are forbidden where a result is computed, and there alone.
       - linters: [forbidigo]
-        path-except: ^(agg|batch|codec|coordinator|decimal|emitter|spec|state|txstate|window)/[^/]+\.go$|^internal/(compile|op|plan|lang/(bind|connectors|decl|diag|expr|pipeline|setting|yaml)|base/(aggcell|aggfunc|enc|names|types|value|vec)|format/(csvscan|jsonscan)|change/(changeplan|continuity|definition|fillplan|plandiff|relayout|succession)|runtime/(compute|deliver|exchange|exec|lifecycle|query|verify|watermark)|cluster/remote)/
+        path-except: ^(agg|batch|codec|coordinator|decimal|emitter|spec|state|txstate|window)/[^/]+\.go$|^internal/(compile|op|plan|lang/(bind|connectors|decl|diag|expr|pipeline|setting|yaml)|base/(aggcell|aggfunc|enc|names|types|value|vec)|format/(csvscan|jsonscan)|change/(changeplan|continuity|definition|fillplan|plandiff|relayout|succession)|runtime/(compute|deliver|exchange|exec|lifecycle|query|timing|verify|watermark)|cluster/remote)/
       - linters: [forbidigo]
         path: _test\.go$|^internal/op/optest/
       - linters: [errcheck, bodyclose, errorlint, nolintlint, revive]

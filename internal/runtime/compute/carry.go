@@ -106,31 +106,6 @@ func (c Carry) Closable(p *Program, t *watermark.Times, now int64) bool {
 	return false
 }
 
-// WaitsForWatermark reports whether a higher watermark could close a window or fire a timer.
-func (c Carry) WaitsForWatermark(p *Program) bool {
-	for _, st := range p.Windowed {
-		if st.Clock == plan.ClockEvent && c.FirstEnd(st) != Never {
-			return true
-		}
-	}
-	for st := range p.WithTimers(c.Wakes) {
-		if st.Clock == plan.ClockEvent {
-			return true
-		}
-	}
-	return false
-}
-
-// MayBeDue reports whether the watermarks in t would close a window or, going by the hints, fire a timer.
-func (c Carry) MayBeDue(p *Program, t *watermark.Times) bool {
-	for st := range p.WithTimers(c.Wakes) {
-		if wake, _ := c.Wakes.Of(st.Schema.Name); st.Clock == plan.ClockEvent && wake <= t.Least(st.TimeSources) {
-			return true
-		}
-	}
-	return c.Closable(p, t, txstate.NoTime)
-}
-
 // Head is the last committed batch.
 type Head struct {
 	Txid  batch.Txid

@@ -51,10 +51,9 @@ func (p *planner) open(ctx context.Context, saved []txstate.SavedPosition) (err 
 		if err := p.findFirstBatch(ctx, saved); err != nil {
 			return err
 		}
-		if err := p.openClocks(ctx); err != nil {
+		if err := p.openTiming(ctx); err != nil {
 			return err
 		}
-		p.watchOutages()
 	}
 	for _, in := range p.sources.inboxes {
 		in.Start()
@@ -161,7 +160,7 @@ func (p *planner) admit(ctx context.Context, em emitter.Emitter, starts []batch.
 	for _, at := range fresh {
 		if !isMarker(at.Partition) {
 			p.line.admit(at)
-			p.setCursor(at.Partition, cursor{next: at.Next})
+			p.setCursor(txstate.AdmittedAt(at))
 			p.joining = append(p.joining, at)
 		}
 	}

@@ -147,13 +147,9 @@ func (p *planner) forget(source string, archived []batch.Partition) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, part := range archived {
-		if p.cursors[part] != nil {
-			delete(p.cursors, part)
-			p.known[source]--
-		}
+		delete(p.cursors, part)
 	}
 	p.cursors = maps.Collect(maps.All(p.cursors)) // order: a map is made, because the old one never shrinks
-	p.hasArchive[source] = true
 	p.line.forget(archived)
 	p.log.Debug("the positions of deleted files have been archived", "source", source, "files", len(archived))
 }
@@ -189,9 +185,9 @@ func (p *planner) restoreReturned(ctx context.Context, source string, starts []b
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, at := range returned {
-		p.setCursor(at.Partition, cursor{next: at.Next, quietSince: at.MovedAt})
+		p.setCursor(at)
 	}
-	p.line.restore(returned, p.plan.Sources[p.program.SourceAt[source]].Time != nil)
+	p.line.restore(returned, p.hasEventTime(source))
 	return false, nil
 }
 

@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -124,7 +125,7 @@ func (c *committer) commit(ctx context.Context, batches []pending) ([]*txstate.E
 	took := c.cfg.Now().Sub(began)
 	for i, e := range entries {
 		e.Took.Commit = took
-		c.line.advance(e, batches[i].Carry, commits[i].Positions)
+		c.line.advance(e, batches[i].Carry, commits[i].Positions, committedEvent(c.program, batches[i].Result))
 	}
 	if invariant.Enabled {
 		c.assertPlanStored(ctx)
@@ -184,8 +185,8 @@ func (c *committer) positionsOf(
 			was, _ = c.line.position(p.Partition)
 		}
 		movedAt := e.Time
-		if c.isTimeless(res, i) {
-			movedAt = c.shownBefore(p.Partition, was.MovedAt, e.Time)
+		if c.hasEventTime(p.Source) && !res.Tasks[i].ShowsTime { // such a range does not restart the idle count
+			movedAt = cmp.Or(was.MovedAt, e.Time)
 		}
 		add(p, was.Joined, movedAt)
 	}

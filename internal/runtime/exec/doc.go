@@ -7,6 +7,7 @@
 //	process  compute.Stages   job, what earlier batches left -> compute.Result
 //	commit   committer        results -> sinks and external states (package deliver), then one atomic write
 //
-// These parts share only the timeline: the last commit and the batches in flight after it. On the master of a cluster,
-// package remote runs the tasks of the process step on the slots.
+// These parts share only the timeline: the last commit, the batches in flight after it, and the state machine of package
+// timing, which decides about idleness, held watermarks and drains. On the master of a cluster, package remote runs the
+// tasks of the process step on the slots.
 package exec

@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/timing"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -29,59 +31,30 @@ type OpenWindows struct {
 	Lateness  time.Duration
 }
 
-// startDraining makes the planner stop reading once every partition has committed up to its offset in ends.
-func (p *planner) startDraining(ends map[batch.Partition]int64) {
-	times, through := p.line.committedThrough(ends)
-	if through && len(times.Held) == 0 && !p.draining.Swap(true) {
-		p.sources.signal()
-	}
-}
-
-// chooseDrain plans the batches without data that close all windows in event time, one at a time. A drain batch raises
-// the watermarks, and the batch after it closes the windows. That repeats if their results open other windows.
+// chooseDrain plans the batches without data that close all windows in event time, one at a time.
 func (p *planner) chooseDrain(ctx context.Context, b *batch.Batch) (bool, error) {
-	head, flying := p.line.state()
-	if flying > 0 || p.drained.Load() {
+	v, head := p.view()
+	if v.InFlight > 0 || p.line.timingState().Phase == timing.Drained {
 		return false, nil
 	}
 	if p.needsFirstBatch() {
 		return true, nil
 	}
-	if p.drainBounds == nil {
-		p.drainBounds = newDrainBounds(p.plan, b.Time)
-		if p.drainBounds != nil { // the timers up to now must not be paced
-			p.mu.Lock()
-			p.reachedWhen = b.Time
-			p.mu.Unlock()
-		}
-	}
-	if due, err := p.dueBy(ctx, head.Times, p.drainBounds.batchTime(b.Time), nil); err != nil || due {
+	p.line.step(timing.DrainResumed{BatchTime: b.Time})
+	timersUntil := cmp.Or(p.line.timingState().Goal.Time, b.Time)
+	if due, err := p.dueBy(ctx, head.Times, timersUntil, nil); err != nil || due {
 		return due, err
 	}
-	open, err := p.program.OpenStates(ctx, p.db(), head, b.Time)
+	states, err := p.program.OpenStates(ctx, p.db(), head, b.Time)
 	if err != nil {
 		return false, err
 	}
-	if len(open) == 0 {
-		p.nothingOpenAt.Store(new(head.Txid))
+	open := make([]timing.Open, len(states))
+	for i, s := range states {
+		open[i] = timing.Open{State: s.State, Kind: s.Kind, Until: s.Drained}
 	}
-	for i := range open { // future rows stay open, because the watermark would otherwise make all later input late
-		open[i].Until = open[i].Drained
-	}
-	open = p.drainBounds.next(open, head.Times)
-	for i, src := range p.plan.Sources {
-		to := head.Times.Marks[i]
-		for _, o := range open {
-			if o.Clock == plan.ClockEvent && slices.Contains(o.TimeSources, i) {
-				to = max(to, o.Until)
-			}
-		}
-		if to > head.Times.Marks[i] && src.Time != nil {
-			b.Drain = append(b.Drain, batch.Advance{Source: src.ID, Time: to})
-		}
-	}
+	b.Drain = p.line.step(timing.DrainSurveyed{View: &v, Open: open}).Drain
 	if len(b.Drain) == 0 {
-		p.drained.Store(true)
 		p.cfg.OnDrained()
 	}
 	return len(b.Drain) > 0, nil
@@ -90,7 +63,7 @@ func (p *planner) chooseDrain(ctx context.Context, b *batch.Batch) (bool, error)
 // StillOpen lists what the last committed batch has left open, and what holds it. No batch may be in flight.
 func (x *Executor) StillOpen(ctx context.Context) ([]OpenWindows, error) {
 	head, _ := x.line.state()
-	if at := x.planner.nothingOpenAt.Load(); at != nil && *at == head.Txid { // finding that has taken a scan
+	if ask(x.line, func(m *timing.Machine) bool { return m.FoundNothingOpen(head.Txid) }) { // that has taken a scan
 		return nil, nil
 	}
 	states, err := x.program.OpenStates(ctx, x.db(), head, head.Clock)

@@ -8,40 +8,45 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/timing"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/txstate"
 )
 
 // This file decides when a batch without data is needed, to emit a closing window or to fire a timer.
 
-// atOnce is a due time that has always passed.
-var atOnce = time.UnixMilli(1)
-
 // nextDue returns when to plan a batch without data, or the zero time if none is needed. None is needed while batches
 // are in flight, because they may do the work.
 func (p *planner) nextDue() time.Time {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	head, flying := p.line.state()
-	if flying > 0 || p.drained.Load() || p.sources.inboxes.loading() {
+	if _, flying := p.line.state(); flying > 0 || p.sources.inboxes.loading() {
 		return time.Time{}
 	}
-	if head.Txid == p.firstBatch.after && !p.first.recheck.IsZero() && !p.draining.Load() {
-		return p.first.recheck
+	v, head := p.view()
+	state := p.line.timingState()
+	if v.InFlight > 0 || state.Phase == timing.Drained {
+		return time.Time{}
 	}
-	if p.draining.Load() || p.needsFirstBatch() || p.isIdleBatchNext(head) || head.Closable(p.program, head.Times, txstate.NoTime) {
-		return atOnce
+	if at := p.firstRecheck(head.Txid); !at.IsZero() && state.Phase != timing.Draining {
+		return at
 	}
-	if p.canReleaseWatermark(head) {
-		return atOnce
+	if p.needsFirstBatch() || head.Closable(p.program, head.Times, txstate.NoTime) {
+		return timing.AtOnce
 	}
-	first := int64(compute.Never) // the earliest due time, in batch time
-	if retry := p.holds.now().NextRetry(); !retry.IsZero() {
-		first = retry.UnixNano()
+	if v.DueNeedsSources(p.plan) {
+		v.Sources = p.observeSources()
 	}
-	if len(p.clocks) > 0 || len(p.heldWatermarks) > 0 || len(p.spells) > 0 && head.WaitsForWatermark(p.program) {
-		first = min(first, p.nextWatch())
+	at := ask(p.line, func(m *timing.Machine) time.Time { return m.Due(&v) })
+	at = timing.Earliest(at, p.timersDue(head, state))
+	at = timing.Earliest(at, p.holds.now().NextRetry().UTC())
+	if at.IsZero() {
+		return at
 	}
+	return at.Add(time.Millisecond - 1).Truncate(time.Millisecond) // batch timestamps are whole milliseconds
+}
+
+// timersDue returns when a timer or a window in batch time needs a batch, or the zero time.
+func (p *planner) timersDue(head compute.Head, state timing.State) time.Time {
+	first := int64(compute.Never)
 	for _, st := range p.program.Windowed {
 		if st.Clock == plan.ClockBatch {
 			first = min(first, head.FirstEnd(st))
@@ -53,32 +58,16 @@ func (p *planner) nextDue() time.Time {
 		}
 		wake, known := head.Wakes.Of(st.Schema.Name)
 		if !known || st.Clock == plan.ClockEvent && wake <= head.Times.Least(st.TimeSources) {
-			return atOnce
+			return timing.AtOnce
 		}
-		if st.Clock == plan.ClockBatch && wake <= st.BatchClock(time.Unix(0, wake), p.heldClocks) {
-			first = min(first, p.paced(st, wake, head.Clock))
+		if st.Clock == plan.ClockBatch && wake <= st.BatchClock(time.Unix(0, wake), state.HeldClocks) {
+			first = min(first, paced(st, wake, head.Clock, state.Goal))
 		}
 	}
-	var at time.Time
-	if len(p.heldWatermarks) == 0 { // idleDue does not know the limits, so the watch takes its place
-		at = p.idleDue(head.Carry)
+	if first == compute.Never {
+		return time.Time{}
 	}
-	if t := time.Unix(0, first).UTC(); first != compute.Never && (at.IsZero() || t.Before(at)) {
-		at = t
-	}
-	if at.IsZero() {
-		return at
-	}
-	return at.Add(time.Millisecond - 1).Truncate(time.Millisecond) // batch timestamps are whole milliseconds
-}
-
-// nextWatch returns when to plan again for the sake of held clocks and advancing watermarks. Such planning starts a batch
-// only if something is due. The caller holds p.mu.
-func (p *planner) nextWatch() int64 {
-	if p.asked.IsZero() {
-		return atOnce.UnixNano()
-	}
-	return p.asked.Truncate(watchEvery).Add(watchEvery).UnixNano()
+	return time.Unix(0, first).UTC()
 }
 
 // clockPause is the least time between a batch and the next one that runs only because a condition on the current time
@@ -101,10 +90,10 @@ func pauseOf(st *plan.State) time.Duration {
 }
 
 // paced returns when a timer of a state starts a batch without data, given the timestamp of the last batch. A bounded
-// run that waits for the timer has no pause. The caller holds p.mu.
-func (p *planner) paced(st *plan.State, wake int64, last time.Time) int64 {
+// run that waits for the timer has no pause.
+func paced(st *plan.State, wake int64, last time.Time, goal timing.Goal) int64 {
 	pause := pauseOf(st)
-	if pause == 0 || last.IsZero() || !p.reachedWhen.IsZero() && wake <= p.reachedWhen.UnixNano() {
+	if pause == 0 || last.IsZero() || !goal.Time.IsZero() && wake <= goal.Time.UnixNano() {
 		return wake
 	}
 	return max(wake, last.Add(pause).UnixNano())
@@ -116,24 +105,23 @@ func (p *planner) needsFirstBatch() bool {
 	return head.Txid == p.firstBatch.after && !p.firstBatch.totalsExist && p.plan.StartsWithoutInput()
 }
 
-// dueWithoutData reports whether batch b, which has no ranges, would close a window or fire a timer.
-func (p *planner) dueWithoutData(ctx context.Context, b *batch.Batch) (bool, error) {
-	head, flying := p.line.state()
-	if flying > 0 {
+// dueWithoutData reports whether batch b, which has no ranges, would close a window or fire a timer. v is its
+// planningView.
+func (p *planner) dueWithoutData(ctx context.Context, v *timing.View, b *batch.Batch) (bool, error) {
+	if v.InFlight > 0 {
 		return false, nil
 	}
-	if p.needsFirstBatch() || p.isIdleBatchNext(head) || p.holds.now().NeedsBatch(b.Txid) || releasesWatermark(b, head) {
+	isNeeded := ask(p.line, func(m *timing.Machine) bool { return m.NeedsBatch(v, b) })
+	if isNeeded || p.needsFirstBatch() || p.holds.now().NeedsBatch(b.Txid) {
 		return true, nil
 	}
-	if due, err := p.dueBy(ctx, head.Times, b.Time, b.HeldClocks); err != nil || due || !head.WaitsForWatermark(p.program) {
+	if due, err := p.dueBy(ctx, v.Times, b.Time, b.HeldClocks); err != nil || due || !v.Waits.Exist() {
 		return due, err
 	}
 	// A partition that has just become idle may have held the watermark back.
-	p.chooseIdle(b)
-	p.mu.Lock()
-	next := p.timesWithoutData(watermark.IdlenessOf(b), b.Advanced)
-	p.mu.Unlock()
-	if slices.Equal(next.Marks, head.Times.Marks) {
+	p.chooseIdle(v, b)
+	next := v.Forecast(p.plan, b)
+	if slices.Equal(next.Marks, v.Times.Marks) {
 		return false, nil
 	}
 	return p.dueBy(ctx, next, b.Time, b.HeldClocks)
@@ -160,9 +148,7 @@ func (p *planner) dueBy(ctx context.Context, t *watermark.Times, now time.Time, 
 			return false, err
 		}
 		wakes.Set(name, first)
-		p.mu.Lock()
-		tooSoon := st.Clock == plan.ClockBatch && p.paced(st, first, head.Clock) > now.UnixNano()
-		p.mu.Unlock()
+		tooSoon := st.Clock == plan.ClockBatch && paced(st, first, head.Clock, p.line.timingState().Goal) > now.UnixNano()
 		due = due || first <= clock && !tooSoon
 	}
 	p.line.refineWakes(wakes.Finished())
@@ -194,33 +180,29 @@ func (p *planner) reached(ends map[batch.Partition]int64) bool {
 		wake, err := p.firstTimer(context.Background(), st.Schema.Name, nil)
 		return err == nil && wake <= plan.WakeAtOnce // a read error is left for the next batch to report
 	}
-	if len(p.plan.Sinks) > 0 && !p.drained.Load() && slices.ContainsFunc(p.program.Operators, wakesAtOnce) {
+	if len(p.plan.Sinks) > 0 && p.line.timingState().Phase != timing.Drained && slices.ContainsFunc(p.program.Operators, wakesAtOnce) {
 		return false
 	}
 	ends = p.aligner().reachable(ends)
 	if p.endsBeforeLookups(ends) {
 		return true
 	}
-	if p.cfg.OnDrained != nil {
-		p.startDraining(ends)
-		return p.drained.Load()
+	if _, through := p.line.committedThrough(ends); through {
+		v, _ := p.view()
+		p.notify(timing.EndsCommitted{Now: p.cfg.Now(), View: &v})
+	} else {
+		p.notify(timing.EndsPending{Now: p.cfg.Now()})
 	}
-	now, through := p.line.committedThrough(ends)
-	through = through && len(now.Held) == 0
-	if through && p.awaitsIdleBatch() {
-		return false
+	state := p.line.timingState()
+	if state.Goal.Times == nil {
+		return state.Phase == timing.Drained
 	}
-	p.mu.Lock()
-	if !through || p.reachedAt == nil {
-		p.reachedAt, p.reachedWhen = now, p.cfg.Now().Truncate(time.Millisecond)
-	}
-	at, when := p.reachedAt, p.reachedWhen
-	p.mu.Unlock()
+	at, when := state.Goal.Times, state.Goal.Time
 	head, _ := p.line.state()
 	if head.Txid != last.Txid { // that commit may have released a sink, and the run asks again after it
 		return false
 	}
-	if !through || p.needsFirstBatch() || head.Closable(p.program, at, txstate.NoTime) {
+	if p.needsFirstBatch() || head.Closable(p.program, at, txstate.NoTime) {
 		return false
 	}
 	for st := range p.program.WithTimers(head.Wakes) {

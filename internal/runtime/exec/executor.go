@@ -26,6 +26,7 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
 	"github.com/tridentd/tridentd/internal/runtime/runaway"
+	"github.com/tridentd/tridentd/internal/runtime/timing"
 	"github.com/tridentd/tridentd/internal/runtime/verify"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
@@ -63,9 +64,17 @@ type env struct {
 	clients calls.Clients      // nil without calls, and in a replay
 	sizer   *deliver.Sizer
 	current atomic.Pointer[pebblestate.DB]
+
+	awaited     []int         // see timing.Awaited
+	inEventTime []*plan.State // see timing.Waits
 }
 
 func (e *env) db() *pebblestate.DB { return e.current.Load() }
+
+func (e *env) hasEventTime(source string) bool {
+	i, listed := e.program.SourceAt[source]
+	return listed && e.plan.Sources[i].Time != nil
+}
 
 func (e *env) newSpillFile() (spill.File, error) {
 	f, err := e.db().NewSpillFile()
@@ -103,7 +112,11 @@ func New(cfg Config) *Executor {
 	} else {
 		e.memory = spill.NewPool(cfg.Limits.Spill, cfg.Procs, e.newSpillFile)
 	}
-	line, sources := newTimeline(e.archivedOffset), newSources(len(cfg.Plan.Sources), cmp.Or(cfg.Pacer, new(pace.Pacer)))
+	e.awaited = timing.Awaited(cfg.Plan)
+	e.inEventTime = statesInEventTime(e.program)
+	machine := timing.New(timing.Config{Plan: cfg.Plan, Bounded: cfg.Bounded, Drains: cfg.OnDrained != nil, Period: cfg.Period})
+	line := newTimeline(machine, e.archivedOffset)
+	sources := newSources(len(cfg.Plan.Sources), cmp.Or(cfg.Pacer, new(pace.Pacer)))
 	all := deliver.New(deliver.Config{
 		Options: cfg.Delivery, Plan: cfg.Plan, Program: e.program, Logger: e.log,
 		DB:          e.db,

@@ -14,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
+	"github.com/tridentd/tridentd/internal/runtime/timing"
 )
 
 // Under fail_view, a view that is looked up can lack a failing row. The result of a lookup is never revised, so a stream
@@ -43,13 +44,13 @@ type guardedLookup struct {
 	*plan.LookupGuard
 	name     string
 	exchange int
-	timed    []*plan.State // see timedBefore
+	timed    []*plan.State // see timing.TimedBefore
 }
 
 func (g *lookupGuards) init(p *plan.Plan) {
 	for i, e := range p.Exchanges {
 		if e.Guard() != nil && !p.Skipped[e.Name] {
-			g.all = append(g.all, guardedLookup{e.Guard(), e.Name, i, timedBefore(p, i)})
+			g.all = append(g.all, guardedLookup{e.Guard(), e.Name, i, timing.TimedBefore(p, i)})
 		}
 	}
 	for _, s := range p.Sources {

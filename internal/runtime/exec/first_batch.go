@@ -110,6 +110,16 @@ func (p *planner) waitsForFirstInput(ctx context.Context, b *batch.Batch) bool {
 	return false
 }
 
+// firstRecheck returns when to check again whether the batch after committed must wait, or zero if it does not wait.
+func (p *planner) firstRecheck(committed batch.Txid) time.Time {
+	if committed != p.firstBatch.after {
+		return time.Time{}
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.first.recheck
+}
+
 // waitsForFirstTransaction reports whether b is the first batch, and must wait for the rest of a source transaction that
 // is still being fetched. The groups have chosen their ranges.
 func (p *planner) waitsForFirstTransaction(b *batch.Batch) bool {

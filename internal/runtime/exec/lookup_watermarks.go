@@ -3,35 +3,11 @@ package exec
 import (
 	"slices"
 
-	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/timing"
 )
 
-// A window closes in the batch after the one that has raised the watermark, whatever that batch reads. It is then too
-// late to pause the stream. So while a looked-up view has a failing row, no batch may raise a watermark so far that a
-// window before the lookup closes, or a timer there fires. The stream is paused instead, and so does not become idle.
-
-// timedBefore returns the states before a guarded lookup whose clock is the watermark of one of its streams.
-func timedBefore(p *plan.Plan, lookup int) (timed []*plan.State) {
-	isStream := func(source int) bool {
-		return slices.Contains(p.Exchanges[lookup].Guard().Streams, p.Sources[source].ID)
-	}
-	before := map[int]bool{lookup: true}
-	for i, e := range slices.Backward(p.Exchanges[:lookup+1]) {
-		if !before[i] {
-			continue
-		}
-		if e.Upstream != nil {
-			for _, earlier := range e.Upstream.Exchanges {
-				before[earlier] = true
-			}
-		}
-		if st := e.OwnState(); st != nil && st.Clock == plan.ClockEvent && slices.ContainsFunc(st.TimeSources, isStream) {
-			timed = append(timed, st)
-		}
-	}
-	return timed
-}
+// This file pauses a stream before its watermark leads to a lookup of a failing row: see timing.TimedBefore.
 
 // runningBeforeWindows returns the streams that are not paused, and that reach a lookup through a window or a timer.
 func (p *planner) runningBeforeWindows() (streams []string) {
@@ -50,14 +26,9 @@ func (x *Executor) checkWatermarks(f *flight, before, after *compute.Carry) erro
 	if f.fixed || !x.cfg.Delivery.Deliver {
 		return nil
 	}
-	becomesDue := func(st *plan.State) bool {
-		mark := after.Times.Least(st.TimeSources)
-		wake, known := after.Wakes.Of(st.Schema.Name)
-		return mark > before.Times.Least(st.TimeSources) && (after.FirstEnd(st) <= mark || known && wake <= mark)
-	}
 	for _, l := range x.planner.guards.all {
 		failed := l.failure(after, true)
-		if failed == nil || !slices.ContainsFunc(l.timed, becomesDue) {
+		if failed == nil || !timing.MakesDue(l.timed, before.Times, after.Times, x.waitsOf(*after)) {
 			continue
 		}
 		f.mustWait = intersection(f.trial.Streams, l.Streams)

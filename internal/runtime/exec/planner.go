@@ -22,7 +22,7 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
 	"github.com/tridentd/tridentd/internal/runtime/runaway"
-	"github.com/tridentd/tridentd/internal/runtime/watermark"
+	"github.com/tridentd/tridentd/internal/runtime/timing"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -36,7 +36,6 @@ type planner struct {
 	backlog backlog
 	holds   sinkHolds
 	guards  lookupGuards
-	outages outages
 	// patterns is fixed once open has returned.
 	patterns []*topicPattern
 	// shedding has the sources whose partitions can be archived, by name. It is fixed once open has returned.
@@ -47,12 +46,6 @@ type planner struct {
 	suspended atomic.Pointer[runaway.Set]
 	// firstBatch is fixed once open has returned.
 	firstBatch firstBatch
-	// Under Config.OnDrained, draining is set once the end offsets have committed, and drained once nothing is open.
-	draining, drained atomic.Bool
-	// nothingOpenAt is a txid after which a drain has found nothing open, not even future rows, or nil.
-	nothingOpenAt atomic.Pointer[batch.Txid]
-	// idleBatch is the txid that awaitsIdleBatch has asked for, or 0.
-	idleBatch atomic.Uint64
 
 	// Only open and planBatch use these, and the runner never calls them concurrently. The status also reads loading, so
 	// its writers hold mu.
@@ -71,66 +64,30 @@ type planner struct {
 
 	loggedBlockedLoad bool // see logBlockedLoads
 
-	// The same holds for these, except that their lengths are fixed once open has returned.
-	clocks       []*sourceClock // of the sources that timers in batch time wait for
-	spells       []idleSpell    // by source; nil unless a watermark can advance without data
-	foundNothing time.Time      // when planning last found no input, with no batch in flight
-
 	// mu is held whenever a batch enters or leaves the timeline, so that the cursors always match the batches in
 	// flight. It is taken before timeline.mu and is never held during I/O.
 	mu      sync.Mutex
 	cursors map[batch.Partition]*cursor
-	known   map[string]int   // by source: the number of its cursors
 	joining []batch.Position // admitted since the last planned batch, in partition order
 	tables  tables           // as the last planned batch leaves them
-	asked   time.Time        // the batch timestamp of the latest call to planBatch
 	waiting bool             // backpressure has delayed a batch
 	first   firstWait
-	// hasArchive is true for the sources that have archived partitions, which have no cursor.
-	hasArchive map[string]bool
-	// heldClocks is batch.Batch.HeldClocks of the latest planning.
-	heldClocks []batch.HeldClock
-	// heldWatermarks is the same for batch.Batch.HeldWatermarks.
-	heldWatermarks []batch.HeldWatermark
 
 	waitingSkips    map[batch.Txid][]txstate.Location // see skipWaiting
 	uncombinedUntil map[string]batch.Txid             // by step: see uncombine
 	deletions       []*deletionRequest                // those that have not committed, oldest first
-
-	// reachedAt holds the event times at which a bounded run first reached its end offsets. Later watermarks must not
-	// keep the run from finishing.
-	reachedAt   *watermark.Times
-	reachedWhen time.Time // the time of day at that moment
-
-	drainBounds *drainBounds // only chooseDrain uses it
 }
 
 // cursor is the planned position of a partition.
 type cursor struct {
-	next int64 // where the next range starts
-	// quietSince is where the count towards the idle timeout begins: at the timestamp of the last batch with a range of
-	// the partition that is not known to be timeless, or at the end of an outage.
-	quietSince time.Time
-	// shownAt is like quietSince, but leaves out the batches in flight. If it is zero, it equals quietSince.
-	shownAt time.Time
-	// timelessAt is the timestamp of the batch with the last committed range if that is timeless, and otherwise zero.
-	timelessAt time.Time
-	movedAt    time.Time // the timestamp of the run's last batch with a range of the partition
-	// loadEnd is the result of endOfLoad, once hasLoadEnd is set.
-	loadEnd    int64
-	hasLoadEnd bool
-	// arrivedAt and isLate are as in watermark.Reading. They and backlog serve only to explain stalls.
-	arrivedAt time.Time
-	isLate    bool
-	backlog   backlogMark
+	next    int64     // where the next range starts
+	movedAt time.Time // when the partition last had its turn: see sortByTurn
 }
 
 // setCursor adds or replaces the cursor of a partition. The caller holds p.mu.
-func (p *planner) setCursor(part batch.Partition, c cursor) {
-	if p.cursors[part] == nil {
-		p.known[part.Source]++
-	}
-	p.cursors[part] = &c
+func (p *planner) setCursor(at txstate.SavedPosition) {
+	p.cursors[at.Partition] = &cursor{next: at.Next, movedAt: at.MovedAt}
+	p.line.step(timing.Positioned{At: at})
 }
 
 func newPlanner(e *env, line *timeline, src *sources) *planner {
@@ -142,12 +99,10 @@ func newPlanner(e *env, line *timeline, src *sources) *planner {
 		added:    map[string]map[batch.Partition]int64{},
 		leftOut:  map[string]map[batch.Partition]bool{},
 		cursors:  map[batch.Partition]*cursor{},
-		known:    map[string]int{},
 		shedding: map[string]archive.Source{},
 
 		waitingSkips:    map[batch.Txid][]txstate.Location{},
 		uncombinedUntil: map[string]batch.Txid{},
-		spells:          newIdleSpells(e),
 	}
 	p.guards.init(e.plan)
 	return p
@@ -176,7 +131,6 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 	}
 	p.blockLookups()
 	p.mu.Lock()
-	p.asked = b.Time
 	tables := p.tables.clone()
 	p.mu.Unlock()
 	p.perRange = 0
@@ -185,8 +139,8 @@ func (p *planner) planBatch(ctx context.Context, b *batch.Batch, recorded bool) 
 	p.shrunkTo = p.overflows.limit()
 	p.holds.step(lifecycle.Tick{Now: b.Time})
 	running := p.runningBeforeWindows()
+	p.line.step(timing.Planning{Now: p.cfg.Now(), BatchTime: b.Time, IsRecorded: recorded})
 	if !recorded {
-		p.restartIdleCounts(b.Time)
 		p.forCalls = p.clients.Limit(math.MaxInt64)
 		if ok, err := p.choose(ctx, b); err != nil || !ok {
 			return false, err
@@ -258,7 +212,7 @@ func (p *planner) launch(f *flight, after tables, recorded bool) error {
 		b.Joined, p.joining = p.joining, nil
 	}
 	for _, r := range b.Ranges {
-		p.cursors[r.Partition].move(r.End, b.Time)
+		*p.cursors[r.Partition] = cursor{next: r.End, movedAt: b.Time}
 	}
 	f.undo, p.tables = p.tables, after
 	p.line.add(f)
@@ -298,12 +252,12 @@ func (p *planner) retire(f *flight) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.line.remove(f.job.Txid)
-	p.noteTimeless(f.result)
 	waiting := p.finishDeletion(f.job) || p.waiting
 	p.waiting = false
 	p.holds.step(lifecycle.Committed(f.trial))
 	mayResume := slices.ContainsFunc(p.guards.streams, p.holds.now().IsPaused)
-	return waiting || mayResume || len(f.job.HeldSinks) > 0 || len(p.heldClocks) > 0 || p.program.Loads || len(p.groups) > 0
+	holdsClock := len(p.line.timingState().HeldClocks) > 0
+	return waiting || mayResume || len(f.job.HeldSinks) > 0 || holdsClock || p.program.Loads || len(p.groups) > 0
 }
 
 // abort takes batches out of flight, newest first, and rewinds the cursors. It returns their flights.
@@ -318,6 +272,7 @@ func (p *planner) abort(bs []*batch.Batch) (dropped []*flight) {
 		for _, r := range b.Ranges {
 			p.cursors[r.Partition].next = r.Start
 		}
+		p.line.step(timing.Aborted{Batch: b})
 		p.joining = append(slices.Clone(b.Joined), p.joining...)
 		p.tables = f.undo
 		dropped = append(dropped, f)
@@ -339,22 +294,28 @@ func (p *planner) reset(
 	}()
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	head, pending, _ := p.line.snapshot()
+	for _, b := range pending {
+		if b.Txid <= snap.Txid { // its write has reported a failure
+			ev := committedEvent(p.program, p.line.flight(b).result)
+			ev.Before, ev.After = head.Times, c.Times
+			p.line.step(ev)
+		}
+	}
 	var lost *flight
 	lost, spaces = p.line.reset(snap, c, records)
 	if lost != nil {
 		p.tables = lost.undo
 	}
 	clear(p.cursors)
-	clear(p.known)
-	p.hasArchive = hasArchive
-	p.outages.noteAll()
+	p.line.step(timing.Restored{Clock: snap.Time, HasArchive: hasArchive})
 	p.sources.wakeAll()
 	p.joining = nil
 	for _, at := range snap.Positions {
 		if isMarker(at.Partition) {
 			continue
 		}
-		p.setCursor(at.Partition, cursor{next: at.Next, quietSince: at.MovedAt})
+		p.setCursor(at)
 		if _, listed := p.program.SourceAt[at.Source]; listed && at.Joined == 0 {
 			p.joining = append(p.joining, at.Position)
 		}
@@ -368,23 +329,21 @@ func (p *planner) choose(ctx context.Context, b *batch.Batch) (bool, error) {
 		if !chosen {
 			return false, nil
 		}
-		p.chooseHeldClocks(b)
-		p.chooseHeldWatermarks(b)
+		p.chooseHeld(new(p.planningView()), b)
 		p.decideHolds(nil)
 		err := definition.NoteDeletion(ctx, p.db(), p.deletedBy(b.Txid)[0], b.Txid)
 		return err == nil, err
 	}
-	if p.draining.Load() {
+	if p.line.timingState().Phase.IsDrain() {
 		p.decideHolds(nil)
 		ok, err := p.chooseDrain(ctx, b)
-		if ok && p.program.Timed {
-			p.chooseIdle(b)
+		if ok {
+			p.chooseIdle(new(p.planningView()), b)
 		}
 		return ok, err
 	}
 	if p.guards.withoutInput.Load() == uint64(b.Txid) {
-		p.chooseHeldClocks(b)
-		p.chooseHeldWatermarks(b)
+		p.chooseHeld(new(p.planningView()), b)
 		p.decideHolds(nil)
 		return true, nil
 	}
@@ -421,17 +380,15 @@ func (p *planner) choose(ctx context.Context, b *batch.Batch) (bool, error) {
 	sorting.Sort(b.Ranges, func(a, b batch.Range) int { return a.Compare(b.Partition) })
 	p.noteBacklog(b)
 	p.chooseReadThrough(b)
-	p.chooseHeldClocks(b)
-	p.chooseHeldWatermarks(b)
+	v := p.planningView()
+	p.chooseHeld(&v, b)
 	p.decideHolds(b.Ranges)
 	if len(b.Ranges) == 0 {
-		if due, err := p.dueWithoutData(ctx, b); err != nil || !due {
+		if due, err := p.dueWithoutData(ctx, &v, b); err != nil || !due {
 			return false, err
 		}
 	}
-	if p.program.Timed {
-		p.chooseIdle(b)
-	}
+	p.chooseIdle(&v, b)
 	return true, nil
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/timing"
 	"github.com/tridentd/tridentd/internal/runtime/verify"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
@@ -76,7 +77,7 @@ func (p *planner) beginReset(e *txstate.Entry) error {
 	for _, at := range e.Joined {
 		if p.cursors[at.Partition] == nil {
 			p.line.admit(at)
-			p.setCursor(at.Partition, cursor{next: at.Next})
+			p.setCursor(txstate.AdmittedAt(at))
 		}
 	}
 	for _, r := range e.Ranges {
@@ -94,9 +95,9 @@ func (p *planner) finishReset(e *txstate.Entry, c compute.Carry, moved []txstate
 	defer p.mu.Unlock()
 	p.dropJoined(e.Joined)
 	for _, at := range moved {
-		p.setCursor(at.Partition, cursor{next: at.Next, quietSince: at.MovedAt})
+		p.setCursor(at)
 	}
-	p.line.advance(e, c, moved)
+	p.line.advance(e, c, moved, timing.Committed{Batch: &batch.Batch{Txid: e.Txid, Time: e.Time}})
 }
 
 // reimport repeats an import of rows into states, from the copies that the original store keeps as static tables.

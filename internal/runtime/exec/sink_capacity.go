@@ -1,10 +1,8 @@
 package exec
 
 import (
-	"cmp"
 	"context"
 	"slices"
-	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
@@ -55,23 +53,15 @@ func (p *planner) sortByTurn(em emitter.Emitter, ranges []batch.Range) {
 		return
 	}
 	sorting.Stable(ranges, func(a, b batch.Range) int {
-		return p.cursors[a.Partition].waitsSince().Compare(p.cursors[b.Partition].waitsSince())
+		return p.cursors[a.Partition].movedAt.Compare(p.cursors[b.Partition].movedAt)
 	})
 }
 
-// waitsSince returns when a partition last had its turn.
-func (c *cursor) waitsSince() time.Time { return cmp.Or(c.movedAt, c.quietSince) }
-
-// withLeftOut corrects the status of the partitions whose ranges have been left out, so that they hold back watermarks
-// and clocks.
-func (p *planner) withLeftOut(all []emitter.Status) []emitter.Status {
-	for i := range all {
-		if st := &all[i]; p.leftOut[st.Partition.Source][st.Partition] {
-			st.AtEnd = false
-			st.Dormant = false
-		}
-	}
-	return all
+// isBeforeFoundEnd reports whether the planned batches lack records that a partition had when it was found. The caller
+// holds p.mu.
+func (p *planner) isBeforeFoundEnd(st emitter.Status) bool {
+	c := p.cursors[st.Partition]
+	return c != nil && c.next < st.FoundEnd
 }
 
 // prepareSlots is remote.Dispatcher.Prepare, in which the slots also send their output to the targets.

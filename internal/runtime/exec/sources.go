@@ -22,8 +22,10 @@ type sources struct {
 	misses []atomic.Int32
 	// unheeded has, for each source, the time of its first signal since planning last visited it, or 0.
 	unheeded []atomic.Int64
-	ready    chan struct{}
-	pacer    *pace.Pacer
+	// queries has the query of each source whose clock is held, or nil. Only planning uses it.
+	queries []*endsQuery
+	ready   chan struct{}
+	pacer   *pace.Pacer
 
 	open       context.Context // done when close begins
 	stop       context.CancelFunc
@@ -38,6 +40,7 @@ const RestAfter = 64
 func newSources(n int, pacer *pace.Pacer) *sources {
 	s := &sources{misses: make([]atomic.Int32, n), ready: make(chan struct{}, 1), pacer: pacer}
 	s.unheeded = make([]atomic.Int64, n)
+	s.queries = make([]*endsQuery, n)
 	s.open, s.stop = context.WithCancel(context.Background())
 	return s
 }

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"sync/atomic"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/invariant"
@@ -15,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
 	"github.com/tridentd/tridentd/internal/runtime/monitor"
+	"github.com/tridentd/tridentd/internal/runtime/timing"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -22,17 +22,15 @@ import (
 // timeline holds the last commit and the batches in flight after it. The planner appends batches, the committer
 // advances the head.
 //
-// Its lock is a leaf: no method blocks or calls out while holding it.
+// Its lock is a leaf: no method blocks or takes another lock while holding it.
 type timeline struct {
 	mu        sync.Mutex
 	head      compute.Head
 	positions positionSet                    // committed, without markers and archived positions
 	flights   map[batch.Txid]*flight         // from Plan until Success or Abort
 	records   map[batch.Txid]*compute.Record // recorded but not committed
-	marks     markLog
-
-	// hasTimeless says that a batch has read a timeless range of a partition whose idle timeout had passed.
-	hasTimeless atomic.Bool
+	// timing is here so that it learns of a batch in the same step as the timeline.
+	timing *timing.Machine
 
 	// archived returns the offset of a partition that positions lacks. It reads the store, so the lock is not held.
 	archived func(batch.Partition) int64
@@ -100,8 +98,9 @@ func (f *flight) assertCarryUnchanged() {
 	}
 }
 
-func newTimeline(archived func(batch.Partition) int64) *timeline {
+func newTimeline(m *timing.Machine, archived func(batch.Partition) int64) *timeline {
 	return &timeline{
+		timing:   m,
 		archived: archived,
 		flights:  map[batch.Txid]*flight{},
 		records:  map[batch.Txid]*compute.Record{},
@@ -115,17 +114,31 @@ func (l *timeline) state() (_ compute.Head, flying int) {
 	return l.head, len(l.flights)
 }
 
-// joinedAfter lists the partitions that join with the batches in flight after a txid, in no order.
-func (l *timeline) joinedAfter(committed batch.Txid) (all []batch.Position) {
+// snapshot is state with the batches in flight that have not committed, oldest first.
+func (l *timeline) snapshot() (_ compute.Head, pending []*batch.Batch, flying int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for txid, f := range l.flights { // order: the caller makes a set
-		if txid > committed {
-			all = append(all, f.job.Joined...)
-		}
+	for txid := l.head.Txid + 1; l.flights[txid] != nil; txid++ {
+		pending = append(pending, l.flights[txid].job.Batch)
 	}
-	return all
+	return l.head, pending, len(l.flights)
 }
+
+// step passes an event to the timing machine.
+func (l *timeline) step(ev timing.Event) timing.Decision {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.timing.Step(ev)
+}
+
+// ask reads from the timing machine.
+func ask[T any](l *timeline, read func(*timing.Machine) T) T {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return read(l.timing)
+}
+
+func (l *timeline) timingState() timing.State { return ask(l, (*timing.Machine).State) }
 
 func (l *timeline) point(epoch batch.Epoch) txstate.Point {
 	l.mu.Lock()
@@ -170,6 +183,7 @@ func (l *timeline) forget(archived []batch.Partition) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.positions.remove(archived)
+	l.timing.Step(timing.Archived{Partitions: archived})
 	times := *l.head.Times
 	times.Parts = times.Parts.Without(archived)
 	l.head.Times = &times
@@ -199,11 +213,12 @@ func (l *timeline) admit(p batch.Position) {
 }
 
 // advance makes a committed batch the head.
-func (l *timeline) advance(e *txstate.Entry, c compute.Carry, moved []txstate.SavedPosition) {
+func (l *timeline) advance(e *txstate.Entry, c compute.Carry, moved []txstate.SavedPosition, ev timing.Committed) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	invariant.Check(e.Txid == l.head.Txid+1, "txid %d commits after txid %d", e.Txid, l.head.Txid)
-	l.marks.add(e, l.head.Times, c.Times)
+	ev.Before, ev.After = l.head.Times, c.Times
+	l.timing.Step(ev)
 	l.head = compute.Head{Txid: e.Txid, Chain: e.Chain, Clock: e.Time, Carry: c}
 	delete(l.records, e.Txid)
 	for _, p := range moved {
@@ -231,7 +246,6 @@ func (l *timeline) reset(snap *txstate.Snapshot, c compute.Carry, records map[ba
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.head, l.records = compute.Head{Txid: snap.Txid, Chain: snap.Chain, Clock: snap.Time, Carry: c}, records
-	l.marks = newMarkLog(l.head)
 	l.positions = positionSet{}
 	for _, p := range snap.Positions {
 		if !isMarker(p.Partition) {
@@ -271,6 +285,7 @@ func (l *timeline) add(f *flight) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.flights[f.job.Txid] = f
+	l.timing.Step(timing.Launched{Batch: f.job.Batch})
 }
 
 // remove takes a batch out of flight. It returns nil if the batch is not in flight.

@@ -152,25 +152,6 @@ func (p Aligner) timeoutDue(at time.Time) time.Time {
 // usualWait is for how long a source transaction may be incomplete before the status reports it.
 const usualWait = time.Second
 
-// status returns em.Status, except that a partition is not at its end while a group holds back its records, or while its
-// source is paused for a lookup.
-func (p Aligner) status(em emitter.Emitter) []emitter.Status {
-	all := em.Status()
-	if p.holds.now().WaitsForLookup(em.ID()) {
-		for i := range all {
-			all[i].AtEnd = false
-		}
-	}
-	for _, g := range p.groups {
-		for i := range all {
-			if s := &all[i]; g.Holds(s.Partition) {
-				s.AtEnd = false
-			}
-		}
-	}
-	return all
-}
-
 // WhyWaiting returns why a partition's records have not been planned for some time, or nil.
 func (p Aligner) WhyWaiting(part batch.Partition) error {
 	for _, g := range p.groups {

@@ -189,6 +189,8 @@ func mayImport(name, path string) bool {
 	switch {
 	case name == "coordinator": // it does no I/O, starts no goroutine and logs nothing
 		return path == module+"/batch" || !isLibrary(path) && !within(path, module, "unsafe") && !within(path, impure...)
+	case name == "internal/runtime/timing" && (isLibrary(path) || within(path, impure...)): // nor does this machine
+		return false
 	case isLibrary(path) && (within(name, tools...) || within(path, common...)):
 		return true
 	}
@@ -223,6 +225,7 @@ func TestWhichImportsAreRefused(t *testing.T) {
 		{"coordinator", "time", false},
 		{"coordinator", "os/exec", true},
 		{"coordinator", "github.com/hashicorp/go-hclog", true},
+		{"internal/runtime/timing", "sync/atomic", true},
 		{"internal/op/a", module + "/internal/plan", false},
 		{"internal/op/a", module + "/internal/op/b", false},
 		{"internal/plan", module + "/internal/op/b", true},

@@ -1,4 +1,4 @@
-package exec
+package timing
 
 import (
 	"testing"
@@ -21,8 +21,8 @@ func TestBacklogMarkIgnoresTheLagOfABusyPartition(t *testing.T) {
 		{30, 9000, 9500, true}, // it has taken too long to get there
 		{31, 9500, 9500, false},
 	} {
-		got := m.observe(step.committed, step.end, step.committed == step.end, time.Unix(step.second, 0))
-		if got != step.hasBacklog {
+		m.observe(step.committed, step.end, step.committed == step.end, time.Unix(step.second, 0))
+		if got := m.caughtUp.IsZero(); got != step.hasBacklog {
 			t.Errorf("%+v: got %v", step, got)
 		}
 	}
