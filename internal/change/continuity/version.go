@@ -379,7 +379,7 @@ func settingsOf(op rel.Operator) string {
 			own = append(own, op.Between)
 		}
 	case *rel.TopN:
-		own = []any{op.Order.Descending, op.Rows, op.Offset, op.Ranking, op.Spaced, op.Closes != nil}
+		own = []any{op.Order.Descending, op.Rows, op.Offset, op.Ranking, op.Spaced, op.Closes != nil, op.Ends}
 	case *rel.Over:
 		own = []any{op.Order.Descending, op.Rows, op.Range, op.Closes != nil}
 	case *rel.Track:

@@ -204,9 +204,10 @@ type Settings struct {
 	Closes *time.Duration `json:",omitempty"`
 	// Reach is plan.State.Reach for an Aggregate that has Closes.
 	Reach time.Duration `json:",omitempty"`
-	// ShowsOpen makes an Aggregate with Windows emit each change of a window, instead of its result when it closes.
+	// ShowsOpen makes an Aggregate with Windows emit each change of a window, instead of its result when it closes. It
+	// does the same for a Rank with Closes.
 	ShowsOpen bool `json:",omitempty"`
-	// Panes is set for an Aggregate that ShowsOpen, and for the View that asks for them.
+	// Panes is set for an operator that ShowsOpen, and for the View that asks for them.
 	Panes Panes `json:",omitzero"`
 	// ByTimer says that a Track cannot order its rows by compared values.
 	ByTimer bool `json:",omitempty"`

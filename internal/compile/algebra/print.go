@@ -117,6 +117,9 @@ func (p *printer) text(n *Node) string {
 			text = fmt.Sprintf("top %d by %s = %s()", n.Limit, into, n.Ranking)
 		}
 		text += p.order(n)
+		if n.ShowsOpen {
+			return text + ", with updates until the window closes" + n.Panes.text()
+		}
 		if n.Closes != nil {
 			text += " when the window closes"
 		}

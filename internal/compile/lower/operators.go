@@ -298,6 +298,11 @@ func (o *building) topN() rel.Operator {
 		Order:   o.ordering(o.n.Order), Rows: int(o.n.Limit), Ranking: rankings[o.n.Ranking], Closes: o.n.Closes,
 		Spread: o.c.spread,
 	}
+	if o.n.ShowsOpen {
+		t.Closes = nil
+		t.Ends = o.n.Closes
+		t.AllowedLateness = o.n.Panes.AllowedLateness
+	}
 	carried := algebra.Distinct(slices.Concat(o.n.Ties, o.carried(o.c))...) // the operator breaks ties by its fields
 	o.carry(&t.Shuffle, carried)
 	t.Results = []rel.Column{o.result(o.n.Into[0].ID, o.ownField(o.n.Into[0].ID))}

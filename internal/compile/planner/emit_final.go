@@ -41,10 +41,11 @@ func rewriteFinal(n *node, hasEmit bool, f func(*node) *node) *node {
 }
 
 // rewriteWithEmit is algebra.Node.Rewrite, and tells f whether a node belongs to a query with the option emit. Each
-// materialized view has its own setting, so that all its readers share its operators. f may modify only such a node.
+// materialized view has its own setting, so that all its readers share its operators. A reader of open windows implies the
+// option. f may modify only such a node.
 func rewriteWithEmit(n *node, hasEmit bool, f func(n *node, hasEmit bool) *node) *node {
 	if n.Op == algebra.View {
-		hasEmit = n.Final || n.Updates
+		hasEmit = n.Final || hasUpdates.Finds(n)
 	}
 	var inputs []*node
 	for _, in := range n.In {

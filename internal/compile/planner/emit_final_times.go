@@ -121,11 +121,16 @@ func (r timedRows) of(e *expr) (t timing, ok bool) {
 // Spread returns the most by which the event times of a node's input can differ among rows with the same ClosingTime. It
 // is not a setting of the node, because those are part of the names of stored states.
 func Spread(n *algebra.Node) time.Duration {
-	l, ok := lagOf(n.In[0], n.ClosingTime())
-	if !ok {
-		l = timings{}.of(n.In[0]).columns[n.ClosingTime()].lag
-	}
+	l := lagOfInput(n, n.ClosingTime())
 	return l.most - l.least
+}
+
+// lagOfInput returns the lag of a column by which a rule has made an operator close.
+func lagOfInput(n *node, c id) lag {
+	if l, ok := lagOf(n.In[0], c); ok {
+		return l
+	}
+	return timings{}.of(n.In[0]).columns[c].lag
 }
 
 // timings remembers the timedRows of nodes.

@@ -13,10 +13,7 @@ import (
 // referToStored replaces the views in algebra.Columns.Stored by references to those plans. A stored plan offers only the
 // view's columns, so a view stays if the query needs more of it, such as a sort key that it does not select.
 func referToStored(root *node, columns *algebra.Columns) *node {
-	isStored := func(n *node) bool {
-		isView := n.IsMaterialized() || n.Op == algebra.Reference && !n.Layer.Plain
-		return isView && columns.Stored[n.Name] != nil
-	}
+	isStored := func(n *node) bool { return isMaterialized(n) && columns.Stored[n.Name] != nil }
 	if len(columns.Stored) == 0 || !root.In[0].Contains(isStored) {
 		return root
 	}

@@ -19,6 +19,12 @@ func Closes(n Node) *time.Duration {
 	}
 }
 
+// FollowsWindows reports whether an operator takes the updates of windows, and forgets each key when its window closes.
+func (d *Deriver) FollowsWindows(op Operator) bool {
+	t, ranks := op.(*TopN)
+	return d.Retracted(op) && (Closes(op) != nil || ranks && t.Ends != nil)
+}
+
 // PassesThrough reports whether an interval join never stores a row of one side. Such a row matches no later one, and
 // the join's watermark has already passed it when it arrives.
 func (d *Deriver) PassesThrough(j *Join, side int) bool {

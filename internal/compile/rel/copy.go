@@ -17,7 +17,7 @@ func (d *Deriver) NeedsCopy(op Operator) (reason string) {
 	switch a, aggregates := op.(*Aggregate); {
 	case !d.Retracted(op):
 		return ""
-	case x.State != nil && x.State.TTL != nil, x.Forgets > 0:
+	case x.State != nil && x.State.TTL != nil, x.Forgets > 0, d.FollowsWindows(op):
 		return "its rows expire"
 	case aggregates && a.Windows != nil && a.Windows.Shape.BatchTime():
 		return "the window of a row depends on its batch"

@@ -39,6 +39,10 @@ type TopN struct {
 	// Closes, if set, is for append-only rows whose first key is a bound of their window. The results of a key are then
 	// emitted once, when the watermark is that far past the bound, and later rows are late.
 	Closes *time.Duration `json:",omitempty"`
+	// Ends is like Closes, but for the updates of windows. The results are updating, and a key is forgotten when the
+	// watermark is the AllowedLateness past that time.
+	Ends            *time.Duration `json:",omitempty"`
+	AllowedLateness time.Duration  `json:",omitempty"`
 	// Spread is the most by which the event times of rows with the same bound can differ.
 	Spread time.Duration `json:"-"`
 }
@@ -50,6 +54,7 @@ func (t *TopN) derive(d *Deriver) Properties {
 		return p
 	}
 	p.Producers = []Operator{t}
+	p.Bounded = p.Bounded || t.Ends != nil
 	p.Key, p.Unique = t.ownKey()
 	if p.Unique && t.Ranking == RowNumber && !t.Spaced && !t.NullKeys.MayPass() {
 		p.Key = append(p.Key, IDs(t.Results)...)
@@ -72,6 +77,9 @@ func (t *TopN) Selection() string {
 	}
 	if t.Closes != nil {
 		text += ", closing after " + t.Closes.String()
+	}
+	if t.Ends != nil {
+		text += ", ending after " + t.Ends.String()
 	}
 	return text
 }

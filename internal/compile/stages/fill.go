@@ -97,7 +97,7 @@ func (x *Operator) StoresResults() bool {
 	case *rel.Over:
 		return !op.ByEventTime()
 	case *rel.TopN:
-		return op.Closes == nil
+		return op.Closes == nil && op.Ends == nil
 	case *rel.Latest:
 		return true
 	case *rel.Track:

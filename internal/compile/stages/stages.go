@@ -218,7 +218,7 @@ type Retractor struct {
 	Slot      int         // the index of its exchange
 	Producers []*Operator // sorted by name
 	OfEvents  bool        // the operator is a rel.Events
-	Forgets   bool        // the operator has rel.Exchange.Forgets
+	Forgets   bool        // the operator has rel.Exchange.Forgets, or see rel.Deriver.FollowsWindows
 }
 
 // Cut returns the stages of a valid plan.
@@ -316,7 +316,8 @@ func (c *cutter) operator(op rel.Operator, index int, f *rel.Flow) *Operator {
 	}
 	if x.Retracted && (x.KeepsCopy || x.NeedsCopy != "") {
 		_, events := op.(*rel.Events)
-		x.Retractor = &Retractor{Name: CopyName(op), Producers: x.Producers, OfEvents: events, Forgets: x.Forgets > 0}
+		x.Retractor = &Retractor{Name: CopyName(op), Producers: x.Producers, OfEvents: events}
+		x.Retractor.Forgets = x.Forgets > 0 || c.FollowsWindows(op)
 		for _, p := range x.Producers {
 			p.Followers = append(p.Followers, x.Retractor)
 		}
@@ -370,7 +371,7 @@ func goesByEventTime(op rel.Operator) bool {
 	case *rel.Over:
 		return op.ByEventTime() || op.Retention > 0
 	case *rel.TopN:
-		return op.Closes != nil
+		return op.Closes != nil || op.Ends != nil
 	default:
 		return false
 	}

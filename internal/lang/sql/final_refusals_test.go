@@ -142,7 +142,11 @@ func TestRefusalsOfOpenWindows(t *testing.T) {
 		{"SELECT sum(x) FROM sales GROUP BY ^k", "GROUP BY has no window", groupByWindow, "SELECT * FROM hours"},
 		{"SELECT * FROM ^closed", "view closed does not have", "read a plain view", "SELECT * FROM hours"},
 		{"SELECT * FROM hours ORDER BY x LIMIT ^3", "LIMIT reads the results of windows", "plain CREATE VIEW", onRead},
-		{"SELECT max(x) FROM hours GROUP BY ^since", "GROUP BY reads the results of windows", "plain CREATE VIEW", onRead},
+		{"SELECT max(x) FROM hours GROUP BY ^k", "GROUP BY reads the results of windows", "to its GROUP BY", "SELECT max(x) FROM hours GROUP BY k, since"},
+		{
+			"SELECT ^rank() OVER (PARTITION BY since ORDER BY x) FROM hours", "rank() reads the results of windows", "rank <= 10",
+			"SELECT * FROM (SELECT rank() OVER (PARTITION BY since ORDER BY x) FROM hours) r WHERE rank <= 10",
+		},
 		{"SELECT name, x FROM hours JOIN ^shops USING (k)", "the join reads the results of windows", lookUpTable, byName},
 		{"SELECT * FROM hours WHERE since > ^now()", "now() reads the clock", "the query that reads", onRead},
 	} {
@@ -169,5 +173,34 @@ func TestRefusalsOfOpenWindows(t *testing.T) {
 		},
 	} {
 		c.check(t, "CREATE TABLE o WITH")
+	}
+}
+
+func TestAnAllowedLatenessIsRefusedAfterFinalResults(t *testing.T) {
+	const statement = "CREATE MATERIALIZED VIEW v WITH (%s) AS "
+	const byHour = "SELECT window_start, count(*), sum(x) FROM (%s) s, tumble(at, '1h') GROUP BY 1"
+	for input, cause := range map[string]string{
+		"SELECT at, ^lag(x) OVER (ORDER BY at) AS x FROM sales":                                    "lag() emits each result once",
+		"SELECT DISTINCT ON (^k, window_start) at, x FROM hourly":                                  "DISTINCT ON emits each result once",
+		"SELECT s.at, p.x FROM sales s LEFT JOIN ^payments p ON" + nearby:                          "the join emits each result once",
+		"SELECT at, x FROM sales s WHERE NOT ^EXISTS (SELECT FROM payments p WHERE" + nearby + ")": "the subquery emits each result once",
+		"SELECT at, x FROM paid":              "the join emits each result once",
+		"SELECT since AS at, x FROM ^closed":  "view closed emits each result once",
+		"SELECT since AS at, x FROM ^growing": "view growing closes its windows sooner",
+	} {
+		query := fmt.Sprintf(byHour, input)
+		fixed := fmt.Sprintf(statement, "emit = 'updates'") + strings.Replace(query, "^", "", 1)
+		refused{query, cause, "replace allowed_lateness with emit = 'updates'", fixed}.check(t, fmt.Sprintf(statement, "allowed_lateness = '1h'"))
+	}
+}
+
+func TestAnAllowedLatenessPassesLookupsAndInnerJoins(t *testing.T) {
+	for _, from := range []string{
+		"sales s JOIN payments p ON" + nearby,
+		"sales s LEFT JOIN shops FOR SYSTEM_TIME AS OF proctime() c ON c.k = s.k",
+		"sales s LEFT JOIN closed FOR SYSTEM_TIME AS OF proctime() c ON c.k = s.k AND c.since = s.at",
+	} {
+		compileText(t, refusalInput+"CREATE MATERIALIZED VIEW v WITH (allowed_lateness = '1h') AS SELECT window_start, count(*) FROM "+
+			from+", tumble(s.at, '1h') GROUP BY 1")
 	}
 }

@@ -47,7 +47,7 @@ func (q *query) windowBound() (found plan.SinkWindows) {
 }
 
 // resultOf returns the aggregate before the steps that end at n, or nil, and the position of the result that a column
-// passes on unchanged, or -1.
+// passes on unchanged, or -1. The key of a ranking counts as passed on.
 func resultOf(n rel.Node, id rel.ColumnID) (_ *rel.Aggregate, position int) {
 	isSame := func(c rel.Column) bool { return c.ID == id }
 	for step, ok := n.(rel.RowStep); ok; step, ok = n.(rel.RowStep) {
@@ -57,6 +57,13 @@ func resultOf(n rel.Node, id rel.ColumnID) (_ *rel.Aggregate, position int) {
 			}
 		}
 		n = step.Own().From
+	}
+	if t, ranks := n.(*rel.TopN); ranks && len(t.Inputs) == 1 {
+		in := t.Inputs[0]
+		i := slices.IndexFunc(t.Fields, func(f rel.CarriedField) bool { return f.ID == id })
+		if i >= 0 && slices.Contains(in.Key, in.Fields[i]) {
+			return resultOf(in.From, in.Fields[i])
+		}
 	}
 	a, ok := n.(*rel.Aggregate)
 	if !ok {

@@ -19,6 +19,8 @@ func (s *script) reportNotUpdating(q *query, e *planner.UpdatesError) {
 		}
 	case e.Problem == planner.LacksWindows:
 		r = q.describeLackOfWindows(e)
+	case e.Problem == planner.EmitsOnce:
+		r = describeLateRows(e)
 	case e.Written.Kind == algebra.KeyOfSink:
 		r = refusal{
 			cause:  "its key is not known to identify a window's row",
@@ -28,10 +30,26 @@ func (s *script) reportNotUpdating(q *query, e *planner.UpdatesError) {
 		r = q.describeStepAfterWindows(e)
 	}
 	goal := "be maintained"
-	if q.Bound.Root.Updates {
+	if e.Problem == planner.EmitsOnce {
+		goal = "have allowed_lateness"
+	} else if q.Bound.Root.Updates {
 		goal = "show open windows"
 	}
 	s.Add(s.pos(cmp.Or(r.at, q.At)), r.remedy, "%s cannot %s: %s", q.label(), goal, r.cause)
+}
+
+// describeLateRows says why a late row cannot reach the windows of a query.
+func describeLateRows(e *planner.UpdatesError) refusal {
+	const replace = "replace allowed_lateness with emit = 'updates'"
+	const remedy = replace + ", and give the tables a longer lateness to wait for such rows"
+	switch n := e.Step; {
+	case !n.IsInput():
+		return refusal{e.Written.At, e.Written.Text + " emits each result once, so a late row could not correct it", remedy}
+	case planner.ShowsOpenWindows(n):
+		return refusal{mentionOf(n), "view " + n.Name + " closes its windows sooner", replace + ", and set it in that view"}
+	default:
+		return refusal{mentionOf(n), "view " + n.Name + " emits each result once, so a late row could not correct it", remedy}
+	}
 }
 
 func (q *query) describeLackOfWindows(e *planner.UpdatesError) refusal {
@@ -56,7 +74,7 @@ func (q *query) describeStepAfterWindows(e *planner.UpdatesError) refusal {
 	if e.Step.Finds != "" {
 		written = algebra.Construct{Kind: algebra.FromJoin, Text: "the lookup", At: e.Step.Mentions[0]}
 	}
-	r := refusal{at: written.At, cause: written.Text + " reads the results of windows, which only conditions and expressions can do"}
+	r := refusal{at: written.At, cause: written.Text + " reads the results of windows, which only conditions, expressions, and totals or rankings by window can do"}
 	r.remedy = "keep the windows in a materialized view with emit = 'updates', and put this step in a plain CREATE VIEW or in the query that reads it"
 	if view := firstOpenView(e.Step); view != nil {
 		r.cause = written.Text + " reads view " + view.Name + ", which forgets its windows"
@@ -66,6 +84,10 @@ func (q *query) describeStepAfterWindows(e *planner.UpdatesError) refusal {
 	case e.Step.ReadsClock():
 		r.at = clockOf(e.Step).At
 		r.cause = "it compares the results of windows with the clock"
+	case e.Step.Op == algebra.Aggregate && written.Kind == algebra.GroupBy:
+		r.remedy += "; or add window_start or window_end to its GROUP BY"
+	case written.Kind == algebra.RankFunction:
+		r.remedy += "; or partition it by window_start or window_end, and keep at most 10,000 ranks with a condition such as rank <= 10"
 	case written.Kind == algebra.FromJoin && firstOpenView(e.Step) == nil:
 		r.remedy += "; or, before the GROUP BY, " + lookUpTable
 	case q.Bound.Root.Updates && firstOpenView(e.Step) == nil:

@@ -36,6 +36,8 @@ type Retracting struct {
 	AppendOnly bool
 	// Upstream matters in windows, for the reports of late changes.
 	Upstream opstate.Expiry
+	// ForgetsClosed drops the accumulators of a tumbling window when it closes, as the Retractor then does with its rows.
+	ForgetsClosed bool
 }
 
 // Sums reports whether the rows can be added up before they reach the operator.

@@ -136,6 +136,9 @@ func (o *windowed) noteMissed(c *plan.KeyContext, start int64) {
 
 // retention returns how long a group is kept. Results that stay indefinitely do not need their accumulators.
 func (o *windowed) retention() time.Duration {
+	if o.groups.ForgetsClosed {
+		return 0
+	}
 	if retention := time.Duration(o.window.Retention); retention != plan.UnlimitedRetention {
 		return retention
 	}
@@ -157,5 +160,8 @@ func (*windowed) Wake(val []byte) int64 { return opstate.WakeAt(enc.NewReader(va
 
 // DescribeRetention implements plan.RetentionDescriber.
 func (o *windowed) DescribeRetention() (waiting, output string) {
+	if o.groups.ForgetsClosed {
+		return "until the window closes", ""
+	}
 	return "until " + plan.Duration(o.retention()) + " after the end of the window", ""
 }

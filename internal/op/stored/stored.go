@@ -314,6 +314,7 @@ func Retracting(x *stages.Operator, a *rel.Aggregate) aggregate.Retracting {
 	}
 	if a.Windows != nil {
 		d.Upstream = upstreamExpiry(x, 0)
+		d.ForgetsClosed = x.Retractor != nil && x.Retractor.Forgets
 	}
 	d.Partial = x.Retractor == nil && a.Windows == nil && d.Sums()
 	return d
@@ -326,6 +327,7 @@ func TopN(x *stages.Operator, t *rel.TopN) topn.Operator {
 	}
 	return topn.Operator{
 		N: t.Rows, Offset: t.Offset, Descending: t.Order.Descending, AppendOnly: !x.Retracted, Closes: t.Closes,
+		Ends: t.Ends, AllowedLateness: t.AllowedLateness,
 		Ties:         [...]topn.Ties{rel.Rank: topn.Share, rel.DenseRank: topn.Dense}[t.Ranking],
 		IgnoresRanks: x.Next == nil || !slices.ContainsFunc(rel.IDs(t.Results), x.Next.Reads),
 	}

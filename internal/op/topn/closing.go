@@ -43,19 +43,28 @@ type closing struct {
 
 func discard([]byte) error { return nil }
 
-// Key implements plan.Operator.
-func (o *closing) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byte, keep bool, err error) {
+// openKey returns the ClosingTime of a key, and its value without the timer. val may be nil.
+func openKey(key, val []byte, after time.Duration) (at int64, rows []byte, _ error) {
 	bound, _, err := value.ViewKey(key)
 	if err != nil {
-		return nil, false, err
+		return 0, nil, err
 	}
-	if old != nil {
-		r := enc.NewReader(old)
+	if val != nil {
+		r := enc.NewReader(val)
 		r.Varint()
 		if r.Err() != nil {
-			return nil, false, opstate.Corrupt(r.Err())
+			return 0, nil, opstate.Corrupt(r.Err())
 		}
-		old = r.Rest()
+		rows = r.Rest()
+	}
+	return ClosingTime(bound.Nanos(), after), rows, nil
+}
+
+// Key implements plan.Operator.
+func (o *closing) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byte, keep bool, err error) {
+	at, old, err := openKey(key, old, o.after)
+	if err != nil {
+		return nil, false, err
 	}
 	emit := c.Emit
 	c.Emit = discard
@@ -64,7 +73,6 @@ func (o *closing) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byte
 	if err != nil || !keep {
 		return nil, false, err
 	}
-	at := ClosingTime(bound.Nanos(), o.after)
 	if at > c.Now {
 		o.val = append(enc.AppendVarint(o.val[:0], at), rows...)
 		return o.val, true, nil

@@ -11,7 +11,7 @@
 //
 // If the top-N deduplicates, the value of the key that is all null is always one map that counts its rows.
 //
-// If keys close, the varint time at which the key does precedes its value.
+// If keys close or end, the varint time at which the key does precedes its value.
 package topn
 
 import (
@@ -57,6 +57,9 @@ type Operator struct {
 	Gap int64
 	// Closes, if set, holds back the results of a key until the watermark reaches ClosingTime. The key is then forgotten.
 	Closes *time.Duration
+	// Ends is like Closes, but each change is emitted at once. A key closes the AllowedLateness after its ClosingTime.
+	Ends            *time.Duration
+	AllowedLateness time.Duration
 
 	rows          opstate.Map
 	ofNullKey     everyRow
@@ -80,6 +83,9 @@ func Install(e *plan.Exchange, rows state.Schema, op Operator) {
 		if op.Closes != nil {
 			return &closing{ranking: r, after: *op.Closes}
 		}
+		if op.Ends != nil {
+			return &following{ranking: r, after: *op.Ends, lateness: op.AllowedLateness}
+		}
 		return r
 	})
 	if e.NullKeys.Rule != plan.NullsByOperator { // the schema describes all other settings
@@ -93,17 +99,20 @@ type Ranked struct {
 	Rank    int64  // from 1
 	Number  uint64 // with ties, it tells equal rows apart, from 1; otherwise it is 0
 	Deleted bool
+	Final   bool // the result has not changed, and its key has closed
 	Row     []byte
 }
 
 func (r *Ranked) append(dst []byte) []byte {
-	return append(enc.AppendBool(enc.AppendUvarint(enc.AppendVarint(dst, r.Rank), r.Number), r.Deleted), r.Row...)
+	dst = enc.AppendUvarint(enc.AppendVarint(dst, r.Rank), r.Number)
+	dst = enc.AppendBool(enc.AppendBool(dst, r.Deleted), r.Final)
+	return append(dst, r.Row...)
 }
 
 // ReadRanked decodes what Operator emits.
 func ReadRanked(b []byte) (Ranked, error) {
 	r := enc.NewReader(b)
-	return Ranked{r.Varint(), r.Uvarint(), r.Bool(), r.Rest()}, r.Err()
+	return Ranked{r.Varint(), r.Uvarint(), r.Bool(), r.Bool(), r.Rest()}, r.Err()
 }
 
 // AppendIdentity appends, in the key encoding, what distinguishes a result from the others of its key: its rank or, with

@@ -197,7 +197,7 @@ func (c compiler) exchangesOf(x *stages.Operator, states stored.States) []*plan.
 		join.InstallSharedIndex(e, rows, join.SharedIndex{Retired: op.Retired, NullsDistinct: op.NullsDistinct})
 	case *rel.TopN:
 		topn.Install(e, rows, stored.TopN(x, op))
-		if op.Closes != nil {
+		if op.Closes != nil || op.Ends != nil {
 			st := e.OwnState()
 			st.TimeSources = x.TimeSources
 			st.Reach = int64(op.Spread)

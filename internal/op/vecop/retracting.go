@@ -120,7 +120,10 @@ func (s *retractingStep) timeOf(i int32) int64 {
 	if s.windows.Shape.BatchTime() {
 		return s.t.tc.Batch.Time.UnixNano()
 	}
-	return s.closing.or(s.t.times.Int[s.f.records[i]], i)
+	if s.closing.from != nil { // the updates of windows may have no event time
+		return s.closing.or(0, i)
+	}
+	return s.t.times.Int[s.f.records[i]]
 }
 
 func (s *retractingStep) appendHead(dst []byte, l aggregate.Lateness, i int32) []byte {

@@ -20,7 +20,7 @@ type aggregateStage struct {
 	of    *rel.Aggregate
 	fixed *state.Window // nil without tumbling or sliding windows
 	key   []byte        // of a row of keyed windows, with its boundaries
-	// expires says that the readers of the results have rel.Exchange.Forgets. That is true of all or of none.
+	// expires says that the readers of the results have stages.Retractor.Forgets. That is true of all or of none.
 	expires bool
 	// onTime and timingValue are rel.Aggregate.EmitsOnTime and TimingValue.
 	onTime      bool
@@ -98,7 +98,7 @@ func (s *aggregateStage) withholds(key, cells []byte) bool {
 // when a source is added, so they remember its rows for as long as the aggregate does.
 func (s *aggregateStage) closed(key []byte) error {
 	forgetAt := s.t.tc.Batch.Time.UnixNano()
-	if s.fixed != nil && !s.fixed.ByBatch && !s.expires { // an updating.Expiry adds the retention itself
+	if s.fixed != nil && !s.fixed.ByBatch && !s.expires { // the others apply their own retention
 		forgetAt += min(s.fixed.Retention, math.MaxInt64-max(forgetAt, 0))
 	}
 	return s.finalAt(key, forgetAt)

@@ -82,6 +82,9 @@ func (s *topStage) Row(key, b []byte) error {
 	if len(s.exchange.Followers) > 0 {
 		s.key = r.AppendIdentity(append(s.key[:0], key...))
 	}
+	if r.Final {
+		return s.final(s.key)
+	}
 	if s.rowIdentity, err = s.changed(s.key); err != nil || r.Deleted {
 		return err
 	}
