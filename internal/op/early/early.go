@@ -7,6 +7,10 @@
 // A key has a value for one interval after its last early results. It is the varint batch time at which the interval ends,
 // and then each change that is held back: a byte with its kind, and the varint start and end of its session. The cells stay
 // in the aggregate's state, so an edit of its columns does not concern this one.
+//
+// Once a key has more than 64 such changes, they are in an opstate.Map until the interval ends. The time is then followed
+// by the byte 0xff, the uvarint number of the next change, the uvarint length of the longest removed session, and the map.
+// An entry has the start and the end as its key, and the kind and the uvarint number of the change as its value.
 package early
 
 import (
@@ -30,11 +34,17 @@ type Operator struct {
 
 	results  string // the aggregate's state
 	sessions bool
+	// inOneValue turns the map of changes off. Tests compare it with this layout.
+	inOneValue bool
 
-	changes  []change
+	indexed    indexedChanges
+	nextNumber uint64
+
+	changes  []change       // of indexed changes, only those that the batch needs
 	index    map[bounds]int // of changes
 	merged   []bounds       // the sessions that the batch has removed, in the aggregate's order
 	urgent   []bounds       // see listUrgent
+	held     []change       // those that remain after the batch
 	rows     keyedwindow.Output
 	val, buf []byte
 }
@@ -50,8 +60,9 @@ func (b bounds) overlapsAny(all []bounds) bool {
 // change is the latest row of a window that has not been emitted.
 type change struct {
 	bounds
-	kind changeKind
-	row  []byte // nil if it is from an earlier batch
+	kind   changeKind
+	number uint64 // changes are emitted in this order
+	row    []byte // nil if it is from an earlier batch
 }
 
 // changeKind says what has happened to a window. Stores have the first three numbers.
@@ -67,7 +78,7 @@ const (
 
 // Key implements plan.Operator.
 func (o *Operator) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ []byte, keep bool, _ error) {
-	until, err := o.load(old)
+	until, err := o.load(c, old)
 	if err != nil {
 		return nil, false, opstate.Corrupt(err)
 	}
@@ -84,7 +95,7 @@ func (o *Operator) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) (_ 
 	if hasEmittedEarly {
 		until = opstate.Plus(c.Now, int64(o.Interval))
 	}
-	return o.store(until), until > c.Now, nil
+	return o.store(c, until), until > c.Now, nil
 }
 
 // take records a row of the aggregate.
@@ -97,6 +108,9 @@ func (o *Operator) take(c *plan.KeyContext, delta []byte, holds bool) error {
 		return c.Emit(delta)
 	}
 	next := change{bounds: bounds{r.Start, r.End}, row: delta}
+	if o.indexed.isUsed {
+		o.takeOutAt(c, next.bounds)
+	}
 	i, isKnown := o.index[next.bounds]
 	if r.Kind == keyedwindow.Merged {
 		o.merged = append(o.merged, next.bounds)
@@ -115,11 +129,19 @@ func (o *Operator) take(c *plan.KeyContext, delta []byte, holds bool) error {
 		next.kind = added
 	}
 	if isKnown {
+		next.number = o.changes[i].number
 		o.changes[i] = next
 	} else {
-		o.add(next)
+		o.addLast(next)
 	}
 	return nil
+}
+
+// addLast adds a change that is emitted after all known ones.
+func (o *Operator) addLast(next change) {
+	next.number = o.nextNumber
+	o.nextNumber++
+	o.add(next)
 }
 
 func (o *Operator) add(next change) {
@@ -146,6 +168,14 @@ func (o *Operator) listUrgent() {
 // sessions that those replace.
 func (o *Operator) release(c *plan.KeyContext, key []byte, holds bool) (hasEmittedEarly bool, _ error) {
 	o.listUrgent()
+	if o.indexed.isUsed {
+		if holds {
+			o.takeOutReplaced(c)
+		} else {
+			o.takeOutAll(c)
+		}
+		slices.SortFunc(o.changes, func(a, b change) int { return cmp.Compare(a.number, b.number) })
+	}
 	for _, removals := range [...]bool{true, false} {
 		for i := range o.changes {
 			x := &o.changes[i]
@@ -186,7 +216,7 @@ func (o *Operator) emit(c *plan.KeyContext, key []byte, x *change) error {
 }
 
 // load reads a value, which may be nil, and returns the end of its interval.
-func (o *Operator) load(val []byte) (until int64, _ error) {
+func (o *Operator) load(c *plan.KeyContext, val []byte) (until int64, _ error) {
 	if o.index == nil {
 		o.index = map[bounds]int{}
 	}
@@ -196,23 +226,32 @@ func (o *Operator) load(val []byte) (until int64, _ error) {
 	clear(o.changes)
 	o.changes = o.changes[:0]
 	o.merged = o.merged[:0]
+	o.nextNumber = 0
+	o.indexed.isUsed = false
 	if val == nil {
 		return plan.NoWake, nil
 	}
 	r := enc.NewReader(val)
 	until = r.Varint()
 	for len(r.Rest()) > 0 && r.Err() == nil {
-		o.add(change{kind: changeKind(r.Byte()), bounds: bounds{r.Varint(), r.Varint()}})
+		if kind := r.Byte(); kind == indexedMark {
+			o.loadIndexed(c, r)
+		} else {
+			o.addLast(change{kind: changeKind(kind), bounds: bounds{r.Varint(), r.Varint()}})
+		}
 	}
 	return until, r.Done()
 }
 
-func (o *Operator) store(until int64) []byte {
+func (o *Operator) store(c *plan.KeyContext, until int64) []byte {
+	o.held = slices.DeleteFunc(append(o.held[:0], o.changes...), func(x change) bool { return x.kind == settled })
 	o.val = enc.AppendVarint(o.val[:0], until)
-	for _, x := range o.changes {
-		if x.kind != settled {
-			o.val = enc.AppendVarint(enc.AppendVarint(append(o.val, byte(x.kind)), x.start), x.end)
-		}
+	if o.indexed.isUsed || len(o.held) > maxListedChanges && !o.inOneValue {
+		o.val = o.storeIndexed(c, o.val)
+		return o.val
+	}
+	for _, x := range o.held {
+		o.val = enc.AppendVarint(enc.AppendVarint(append(o.val, byte(x.kind)), x.start), x.end)
 	}
 	return o.val
 }
