@@ -82,7 +82,7 @@ type State struct {
 	// AllowedLateness is that of its windows or sessions, in nanoseconds.
 	AllowedLateness int64
 	// HidesOpen says that a window gets its rows only in the batch that closes it. Until then, a companion holds them. For
-	// a Fold, tasks announce each window that gets a row with an empty delta, whose key is the window's start.
+	// a Fold, tasks announce the windows that get rows with empty deltas: see sliding.Announced.
 	HidesOpen bool
 	// Derived says that the cells are valid only together with a companion state, so rows cannot be imported.
 	Derived bool

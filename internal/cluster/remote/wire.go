@@ -23,7 +23,7 @@ import (
 // WireVersion must be raised when anything changes that workers of different builds exchange or share. That prevents a
 // rolling upgrade, because workers of different wire versions do not join one cluster. Calls and replies can change
 // without it: they carry the pipeline's version, which covers the build, and workers drop those of other versions.
-const WireVersion = 8
+const WireVersion = 9
 
 // The first byte of a step. A call has one step, or one for each exchange of a round; its reply has a stepReply for each.
 const (

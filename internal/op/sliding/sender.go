@@ -38,17 +38,28 @@ func (s *Sender) Send(key, cells []byte) error {
 	return s.out[s.Results-1].Add(group, s.buf)
 }
 
+// announce sends an empty delta for each part of a span that the task has not announced. Its key is one string, which
+// holds that part.
 func (s *Sender) announce(span Span) error {
 	s.fresh = s.announced.add(span, s.fresh[:0])
 	for _, fresh := range s.fresh {
-		for number := fresh.From; number < fresh.To; number++ {
-			s.buf = value.AppendKeyTime(s.buf[:0], s.Start(number))
-			if err := s.out[s.Results].Add(s.buf, nil); err != nil {
-				return err
-			}
+		s.buf = appendSpan(s.buf[:0], fresh)
+		s.buf = value.AppendKey(s.buf[:0], value.StringOf(string(s.buf)))
+		if err := s.out[s.Results].Add(s.buf, nil); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// Announced returns the windows that a key in the exchange of the results announces. ok is false for the key of a row,
+// which begins with a time.
+func Announced(key []byte) (_ Span, ok bool) {
+	v, _, err := value.ViewKey(key)
+	if err != nil || v.Kind() != value.String {
+		return Span{}, false
+	}
+	return readSpan(enc.NewReader([]byte(v.Str()))), true
 }
 
 // delta adds cells to a group in each window of a span.

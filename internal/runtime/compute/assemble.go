@@ -79,10 +79,9 @@ func (p *Program) assemble(j *Job, before Carry, after *watermark.Times, out *st
 		return nil, err
 	}
 	if len(p.Windowed) > 0 {
-		p.assembleWindows(res, before)
-	}
-	if err := p.checkOpenWindows(res, before); err != nil {
-		return nil, err
+		if err := p.assembleWindows(res, before); err != nil {
+			return nil, err
+		}
 	}
 	p.assembleCutoffs(res, before.Times)
 	p.assembleSuspended(res)

@@ -89,7 +89,7 @@ func (c Carry) FirstEnd(st *plan.State) int64 {
 	if st.Emit&plan.EmitCloses == 0 {
 		return Never
 	}
-	return c.windows[st.Schema.Name].firstEnd()
+	return c.windows[st.Schema.Name].open.firstDue()
 }
 
 // Closable reports whether an open window is due to be emitted, given the watermarks in t and the batch timestamp now.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"iter"
 	"maps"
+	"math"
 	"math/bits"
 	"slices"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/keysort"
 	"github.com/tridentd/tridentd/internal/base/spill"
+	"github.com/tridentd/tridentd/internal/op/sliding"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/state"
 )
@@ -32,10 +34,10 @@ func goesByDeltas(e *plan.Exchange) bool {
 
 // closingWindows lists the encoded starts of the windows that close at or before mark, earliest first. It considers the
 // windows that the previous batch left open and those in starts, which the batch writes to. It adds to starts.
-func closingWindows(st *plan.State, mark int64, closed map[string]int64, starts map[string]struct{}) [][]byte {
+func closingWindows(st *plan.State, mark int64, known stateWindows, starts map[string]struct{}) [][]byte {
 	name, win := st.Schema.Name, st.Schema.Window
-	for start, at := range closed { // order: sorted below
-		if isOpen(at) && closingOf(win, name, start) <= mark {
+	for _, start := range known.open.dueBy(mark) {
+		if closingOf(win, name, start) <= mark {
 			starts[start] = struct{}{}
 		}
 	}
@@ -74,6 +76,28 @@ func noteStart(starts map[string]struct{}, name string, key, last []byte) []byte
 		starts[string(last)] = struct{}{}
 	}
 	return last
+}
+
+// expandAnnounced replaces the announcements among the starts of a state with plan.State.HidesOpen by the starts of
+// their windows. It leaves out the windows that are open already, because an announcement does not change those.
+func expandAnnounced(st *plan.State, known stateWindows, starts map[string]struct{}) map[string]struct{} {
+	windows := sliding.Number(st.Schema.Window)
+	expanded := map[string]struct{}{}
+	var spans []sliding.Span
+	for start := range starts { // order: sorted below
+		if span, isAnnouncement := sliding.Announced([]byte(start)); isAnnouncement {
+			spans = append(spans, span)
+		} else {
+			expanded[start] = struct{}{}
+		}
+	}
+	slices.SortFunc(spans, func(a, b sliding.Span) int { return cmp.Compare(a.From, b.From) })
+	done := int64(math.MinInt64) // the spans of several tasks overlap
+	for _, span := range spans {
+		known.addUnopened(expanded, &windows, sliding.Span{From: max(span.From, done), To: span.To})
+		done = max(done, span.To)
+	}
+	return expanded
 }
 
 // pieces yields sorted writes, some at a time.
@@ -186,26 +210,15 @@ type KeySpan = state.Span
 
 // closingSpans returns the keys of the closing windows in order, as few spans as possible. known holds all windows that
 // have rows.
-func closingSpans(closing [][]byte, known map[string]int64) (spans []KeySpan) {
-	if len(closing) == 0 {
-		return nil
-	}
-	var others []string        // the known windows between the first and last closing ones that do not close
-	for start := range known { // order: sorted below
-		if start > string(closing[0]) && start < string(closing[len(closing)-1]) {
-			others = append(others, start)
-		}
-	}
-	slices.Sort(others)
+func closingSpans(closing [][]byte, known stateWindows) (spans []KeySpan) {
+	var previous string
 	for i, start := range closing {
-		apart := i == 0
-		for ; len(others) > 0 && others[0] <= string(start); others = others[1:] {
-			apart = apart || others[0] != string(start)
-		}
-		if apart {
+		next := string(start)
+		if i == 0 || known.open.hasBetween(previous, next) || known.closed.hasBetween(previous, next) {
 			spans = append(spans, KeySpan{From: start})
 		}
 		spans[len(spans)-1].To = enc.PrefixEnd(start)
+		previous = next
 	}
 	return spans
 }

@@ -109,10 +109,12 @@ func BenchmarkWindowClose(b *testing.B) {
 	st := &plan.State{Schema: schema, Emit: plan.EmitCloses, Clock: plan.ClockBatch}
 	run := benchExchange(b, st, func() plan.StageTask { return counter{&sent} }, db, 1) // one counter
 	b.ReportAllocs()
+	windows := stateWindows{}.editable()
+	windows.put(st, string(closing), 0)
 	n := 0
 	for b.Loop() {
 		n++
-		run(nil, windowSet{schema.Name: newStateWindows(st, map[string]int64{string(closing): 0})})
+		run(nil, windowSet{schema.Name: windows})
 	}
 	if sent != n*benchKeys {
 		b.Fatalf("%d rows were sent, want %d", sent, n*benchKeys)

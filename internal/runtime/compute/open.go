@@ -63,10 +63,10 @@ func (h Head) openWindows(st *plan.State, horizon watermark.Horizon) OpenState {
 	if st.Clock == plan.ClockBatch {
 		clock = h.Clock.UnixNano()
 	}
-	for key, closed := range h.windows[o.Name].closedAt { // order: counts and maxima
+	for key := range h.windows[o.Name].open.all {
 		start := startOf(o.Name, key)
 		closes := st.Schema.Window.ClosingTime(start)
-		if !isOpen(closed) || closes <= clock || closes == Never {
+		if closes <= clock || closes == Never {
 			continue
 		}
 		o.add(1, closes)

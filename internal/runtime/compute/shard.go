@@ -401,7 +401,7 @@ func (w *shardWorker) mergeKeys(ctx context.Context, m merging, out *shardOutput
 		}
 		row := delta
 		switch {
-		case len(delta) == 0 && m.state != nil && m.state.HidesOpen: // it only announces a window
+		case len(delta) == 0 && m.state != nil && m.state.HidesOpen: // it only announces windows
 		case m.custom:
 			if row, err = w.updateCustom(ctx, key, delta, out); err != nil {
 				return err

@@ -28,7 +28,7 @@ type Step struct {
 	Tasks     []Task // the tasks of all earlier stages, in task order
 	TimersDue bool   // a timer may fire by the hints, or the batch creates the row of a total or deletes keys
 
-	announced []string // the encoded starts of the windows that get rows, if the state has plan.State.HidesOpen
+	announced []string // the encoded starts of the windows that get rows and were not open, if the state has plan.State.HidesOpen
 
 	prior Past
 	out   *stateOutput
@@ -45,17 +45,18 @@ func (p *Program) StepAhead(current *Step, i int, tasks []Task) Step {
 	if goesByDeltas(e) {
 		written = startsFor(tasks, i, st.Schema.Name)
 		if st.HidesOpen {
+			written = expandAnnounced(st, prior.windows[st.Schema.Name], written)
 			step.announced = slices.Sorted(maps.Keys(written))
 		}
 	}
 	if emitsCloses(e) {
-		known := prior.windows[st.Schema.Name].closedAt
+		known := prior.windows[st.Schema.Name]
 		clock := p.operatorClock(j, st, prior.Times)
 		if emitsOnTime(st) {
 			step.Now = clock
 			step.findDue(st, known, written)
 			if len(step.Closing) > 1 {
-				known = withWritten(known, written)
+				known = withWritten(st, known, written)
 			}
 		} else {
 			step.Closing = closingWindows(st, clock, known, written)

@@ -15,18 +15,19 @@ import (
 
 func emitsOnTime(st *plan.State) bool { return st != nil && st.Emit&plan.EmitOnTime != 0 }
 
-// findDue sets Closing and Unchanged for a state with plan.EmitOnTime. known is stateWindows.closedAt before the batch,
+// findDue sets Closing and Unchanged for a state with plan.EmitOnTime. known has the windows before the batch,
 // and written has the windows for which the batch has deltas.
-func (b *Bounds) findDue(st *plan.State, known map[string]int64, written map[string]struct{}) {
+func (b *Bounds) findDue(st *plan.State, known stateWindows, written map[string]struct{}) {
 	name, win := st.Schema.Name, st.Schema.Window
 	b.Closing = closingWindows(st, b.Now, known, maps.Clone(written))
 	for _, start := range b.Closing {
-		if _, isWritten := written[string(start)]; !isWritten && known[string(start)] == hasEnded {
+		_, isWritten := written[string(start)]
+		if closed, _ := known.closedAt(string(start)); !isWritten && closed == hasEnded {
 			b.Unchanged = append(b.Unchanged, start)
 		}
 	}
-	for start, closed := range known { // order: sorted below
-		if closed == 0 && endOf(win, name, start) <= b.Now && closingOf(win, name, start) > b.Now {
+	for _, start := range known.open.dueBy(b.Now) {
+		if closingOf(win, name, start) > b.Now { // it has only ended
 			b.Closing = append(b.Closing, []byte(start))
 		}
 	}
@@ -35,12 +36,13 @@ func (b *Bounds) findDue(st *plan.State, known map[string]int64, written map[str
 
 // withWritten adds the windows that a batch opens to the known ones. With an allowed lateness, they can lie between one
 // that closes and one that ends.
-func withWritten(known map[string]int64, written map[string]struct{}) map[string]int64 {
-	all := map[string]int64{}
+func withWritten(st *plan.State, known stateWindows, written map[string]struct{}) stateWindows {
+	all := known.editable()
 	for start := range written { // order: a set
-		all[start] = 0
+		if _, isKnown := all.closedAt(start); !isKnown {
+			all.put(st, start, 0)
+		}
 	}
-	maps.Copy(all, known)
 	return all
 }
 

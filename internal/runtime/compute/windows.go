@@ -1,6 +1,7 @@
 package compute
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -31,20 +32,7 @@ func WindowsSchema() state.Schema {
 	}
 }
 
-// windowSet holds the windows of each windowed state, by its name. It is a value: copied when it changes.
-type windowSet map[string]stateWindows
-
-// stateWindows are the windows of one state. The zero value has none.
-type stateWindows struct {
-	// closedAt holds, by encoded start, the batch time at which each window closed: milliseconds since 1970, or 0 or
-	// hasEnded while it is open. It lacks the closed windows of a state that never drops them.
-	closedAt map[string]int64
-	// These spare a batch from reading closedAt. They are Never if there is no such window.
-	earliestEnd  int64 // the earliest time at which an open window ends or closes
-	earliestDrop int64 // the earliest time at which a closed window is dropped, in milliseconds
-}
-
-// hasEnded is the stateWindows.closedAt of a window that plan.EmitOnTime has sent, and that is open for its allowed
+// hasEnded is the listedWindow.closedAt of a window that plan.EmitOnTime has sent, and that is open for its allowed
 // lateness. Its row in windowsState is endedRow.
 const hasEnded = -1
 
@@ -60,18 +48,6 @@ func dueTime(st *plan.State, start string, closedAt int64) int64 {
 	return closingOf(st.Schema.Window, st.Schema.Name, start)
 }
 
-func newStateWindows(st *plan.State, closedAt map[string]int64) stateWindows {
-	w := stateWindows{closedAt: closedAt, earliestEnd: Never, earliestDrop: Never}
-	for start, closed := range closedAt { // order: minima
-		if isOpen(closed) {
-			w.earliestEnd = min(w.earliestEnd, dueTime(st, start, closed))
-		} else {
-			w.earliestDrop = min(w.earliestDrop, dropTime(st.Schema.Window, closed))
-		}
-	}
-	return w
-}
-
 // neverDrops reports whether the retention of windows is so long that it cannot end. Only the store then lists the
 // closed ones, so that their number affects neither the memory nor the cost of a batch.
 func neverDrops(w *state.Window) bool {
@@ -84,55 +60,46 @@ func dropTime(w *state.Window, closed int64) int64 {
 	return closed + w.Retention/int64(time.Millisecond)
 }
 
-// firstEnd returns the earliest time at which an open window ends or closes, or Never.
-func (w stateWindows) firstEnd() int64 {
-	if w.closedAt == nil {
-		return Never
-	}
-	return w.earliestEnd
-}
-
-// mayChange reports whether a window may close by the state's clock, or be dropped at the batch time now.
-func (w stateWindows) mayChange(clock, now int64) bool {
-	return w.closedAt != nil && (w.earliestEnd <= clock || w.earliestDrop <= now)
-}
-
 func loadWindows(ctx context.Context, db Store, states []*plan.State) (windowSet, error) {
 	snap, err := db.Snapshot()
 	if err != nil {
 		return nil, err
 	}
 	defer snap.Close() //nolint:errcheck // it only reads
-	return windowsIn(ctx, snap, states)
+	all := windowSet{}
+	err = scanWindows(ctx, snap, states, func(st *plan.State, start string, closedAt int64) {
+		windows, isBegun := all[st.Schema.Name]
+		if !isBegun {
+			windows = windows.editable()
+		}
+		windows.put(st, start, closedAt)
+		all[st.Schema.Name] = windows
+	})
+	return all, err
 }
 
-func windowsIn(ctx context.Context, snap *pebblestate.Snapshot, states []*plan.State) (windowSet, error) {
-	stored := map[string]map[string]int64{}
-	needsClosed := map[string]bool{}
+// scanWindows calls visit for each stored window of some states.
+func scanWindows(
+	ctx context.Context, snap *pebblestate.Snapshot, states []*plan.State, visit func(st *plan.State, start string, closedAt int64),
+) error {
+	byName := map[string]*plan.State{}
 	for _, st := range states {
-		needsClosed[st.Schema.Name] = !neverDrops(st.Schema.Window)
+		byName[st.Schema.Name] = st
 	}
 	for row, err := range snap.Scan(ctx, windowsState, nil, nil) {
 		if err != nil {
-			return nil, err
+			return err
 		}
-		name, start, closed, err := decodeWindow(row.Key, row.Value)
+		name, start, closedAt, err := decodeWindow(row.Key, row.Value)
 		if err != nil {
-			return nil, phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "load windows",
+			return phrase.NewError(batch.Permanent, batch.CodeStoreDamaged, "load windows",
 				phrase.Errorf("%s, key %x: %w", phrase.State(windowsState), row.Key, err), remedy.Restore)
 		}
-		if stored[name] == nil {
-			stored[name] = map[string]int64{}
-		}
-		if isOpen(closed) || needsClosed[name] {
-			stored[name][start] = closed
+		if st := byName[name]; st != nil {
+			visit(st, start, closedAt)
 		}
 	}
-	ws := windowSet{}
-	for _, st := range states {
-		ws[st.Schema.Name] = newStateWindows(st, stored[st.Schema.Name])
-	}
-	return ws, nil
+	return nil
 }
 
 // UnclosedWindows describes the open windows of a state.
@@ -153,30 +120,26 @@ func OpenWindowsIn(
 			states = append(states, rows)
 		}
 	}
-	windows, err := windowsIn(ctx, snap, states)
-	if err != nil {
-		return nil, err
-	}
 	all := map[string]UnclosedWindows{}
+	horizonOf := map[*plan.State]watermark.Horizon{}
 	for _, st := range states {
-		name, horizon := st.Schema.Name, horizons.Of(st)
-		w := windows[name]
-		open := UnclosedWindows{FirstEnd: w.firstEnd()}
-		for key, closed := range w.closedAt { // order: counts
-			if !isOpen(closed) {
-				continue
-			}
-			open.Count++
-			start := startOf(name, key)
-			if horizon.IsFutureWindow(start, st.Schema.Window.End(start)) {
-				open.Future++
-			}
-		}
-		if open.FirstEnd != Never {
-			all[name] = open
-		}
+		all[st.Schema.Name] = UnclosedWindows{FirstEnd: Never}
+		horizonOf[st] = horizons.Of(st)
 	}
-	return all, nil
+	err := scanWindows(ctx, snap, states, func(st *plan.State, key string, closedAt int64) {
+		if !isOpen(closedAt) {
+			return
+		}
+		open := all[st.Schema.Name]
+		open.Count++
+		open.FirstEnd = min(open.FirstEnd, dueTime(st, key, closedAt))
+		if start := startOf(st.Schema.Name, key); horizonOf[st].IsFutureWindow(start, st.Schema.Window.End(start)) {
+			open.Future++
+		}
+		all[st.Schema.Name] = open
+	})
+	maps.DeleteFunc(all, func(_ string, open UnclosedWindows) bool { return open.FirstEnd == Never })
+	return all, err
 }
 
 // WindowOf returns the encoded start of the window that a row of _windows describes, and the batch time at which it has
@@ -213,100 +176,108 @@ func decodeWindow(key, val []byte) (name, start string, closed int64, err error)
 // assembleWindows updates _windows. It opens the windows that the batch writes to for the first time, closes those that
 // the previous batch's watermark has passed, and drops those whose retention has ended. A window that the batch writes
 // to is never dropped: its watermark may have gone back because another source now counts for it.
-func (p *Program) assembleWindows(res *Result, before Carry) {
+// It returns an error if the open windows exceed the memory limit.
+func (p *Program) assembleWindows(res *Result, before Carry) error {
 	var changes rowLog
 	var after windowSet // nil until it differs from that before the batch
+	var added map[string][]string
 	now := res.Job.Time.UnixMilli()
 	for _, st := range p.Windowed {
 		name := st.Schema.Name
 		was, clock := before.windows[name], p.operatorClock(res.Job, st, before.Times)
-		if res.SetOf(name) == nil && len(res.starts[name]) == 0 && !was.mayChange(clock, now) {
+		isDue := was.open.firstDue() <= clock || was.closed.firstDue() <= now
+		if res.SetOf(name) == nil && len(res.starts[name]) == 0 && !isDue {
 			continue
 		}
-		closedAt := p.advanceWindows(res, st, was.closedAt, clock, &changes)
-		if closedAt == nil {
+		edit := windowsEdit{stateWindows: was, state: st, shards: p.Shards, rows: &changes}
+		edit.advance(res, clock)
+		if !edit.hasChanged {
 			continue
 		}
 		if after == nil {
 			after = windowSet{}
 			maps.Copy(after, before.windows)
 			res.Carry.windows = after
+			added = map[string][]string{}
 		}
-		after[name] = newStateWindows(st, closedAt)
+		after[name] = edit.stateWindows
+		added[name] = edit.added
 	}
 	res.add(writeSetOf(windowsState, changes.lastWrites()))
+	return p.checkOpenWindows(res, added)
 }
 
-// advanceWindows is assembleWindows for one state. It returns the new stateWindows.closedAt, or nil if that is as
-// before.
-func (p *Program) advanceWindows(res *Result, st *plan.State, before map[string]int64, clock int64, changes *rowLog) map[string]int64 {
+// windowsEdit applies one batch to the windows of one state, and to their rows in windowsState.
+type windowsEdit struct {
+	stateWindows // shared with the previous batch until hasChanged
+
+	state  *plan.State
+	shards int
+	rows   *rowLog
+
+	hasChanged bool
+	added      []string // the starts of the windows that were not known
+}
+
+// advance is assembleWindows for one state.
+func (e *windowsEdit) advance(res *Result, clock int64) {
+	st := e.state
 	win := st.Schema.Window
 	name := st.Schema.Name
 	now := res.Job.Time.UnixMilli()
-	closedAt := maps.Clone(before)
-	if closedAt == nil {
-		closedAt = map[string]int64{}
-	}
-	changed := false
-	write := func(start string, row []byte) {
-		changes.put(p.Shards, append(value.AppendKey(nil, value.StringOf(name)), start...), row)
-		changed = true
-	}
-	put := func(start string, closed int64) {
-		closedAt[start] = closed
-		if closed == hasEnded {
-			write(start, []byte(endedRow))
-		} else {
-			write(start, binary.AppendUvarint(nil, uint64(closed)))
-		}
-	}
 	written := startsOf(res.SetOf(name))
 	for _, start := range res.starts[name] {
 		written[start] = struct{}{}
 	}
 	for start := range written { // order: each window by itself
-		closed, isKnown := closedAt[start]
+		closed, isKnown := e.closedAt(start)
 		reopens := !isOpen(closed) && st.Emit&plan.EmitCloses != 0
 		isUnsent := closed == hasEnded && (!emitsOnTime(st) || endOf(win, name, start) > clock)
 		if !isKnown || reopens || isUnsent {
-			put(start, 0)
+			e.set(start, 0)
+		}
+		if !isKnown {
+			e.added = append(e.added, start)
 		}
 	}
-	var due []string
-	for start, closed := range closedAt { // order: sorted below
-		_, used := written[start]
-		isDue := isOpen(closed) && dueTime(st, start, closed) <= clock
-		expires := !isOpen(closed) && !used && dropTime(win, closed) <= now
-		if isDue || expires {
-			due = append(due, start)
-		}
-	}
-	slices.Sort(due)
 	var drop [][]byte
-	for _, start := range due {
-		if closedAt[start] == 0 && win.AllowedLateness > 0 && closingOf(win, name, start) > clock {
-			put(start, hasEnded)
-			continue
+	for _, start := range e.closed.dueBy(now) {
+		if _, isWritten := written[start]; !isWritten {
+			drop = append(drop, []byte(start))
+			e.write(start, nil)
+			e.closed.remove(start)
 		}
-		if isOpen(closedAt[start]) {
-			put(start, now)
-			if neverDrops(win) {
-				delete(closedAt, start)
-			}
-			continue
+	}
+	for _, start := range e.open.dueBy(clock) {
+		if closed, _ := e.closedAt(start); closed == 0 && win.AllowedLateness > 0 && closingOf(win, name, start) > clock {
+			e.set(start, hasEnded)
+		} else {
+			e.set(start, now)
 		}
-		drop = append(drop, []byte(start))
-		delete(closedAt, start)
-		write(start, nil)
 	}
 	if len(drop) > 0 {
-		res.dropWindows(name, drop, hasOverlays(st), p.Shards)
-		res.SetOf(name).DropSpans = closingSpans(drop, closedAt)
+		slices.SortFunc(drop, bytes.Compare)
+		res.dropWindows(name, drop, hasOverlays(st), e.shards)
+		res.SetOf(name).DropSpans = closingSpans(drop, e.stateWindows)
 	}
-	if !changed {
-		return nil
+}
+
+func (e *windowsEdit) set(start string, closedAt int64) {
+	if closedAt == hasEnded {
+		e.write(start, []byte(endedRow))
+	} else {
+		e.write(start, binary.AppendUvarint(nil, uint64(closedAt)))
 	}
-	return closedAt
+	e.put(e.state, start, closedAt)
+}
+
+// write writes or deletes the row of a window, and makes the windows editable.
+func (e *windowsEdit) write(start string, row []byte) {
+	if !e.hasChanged {
+		e.stateWindows = e.editable()
+		e.hasChanged = true
+	}
+	e.rows.put(e.shards, append(value.AppendKey(nil, value.StringOf(e.state.Schema.Name)), start...), row)
 }
 
 // startsOf returns the encoded window starts with which the keys of a write set begin.

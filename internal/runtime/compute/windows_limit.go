@@ -21,15 +21,18 @@ type windowCounts struct {
 }
 
 // checkOpenWindows refuses a batch that adds open windows beyond the memory limit. The windows of future rows have their
-// own half of it, so that the pipeline can go on once it rejects such rows.
-func (p *Program) checkOpenWindows(res *Result, before Carry) error {
+// own half of it, so that the pipeline can go on once it rejects such rows. added has the starts of the batch's new
+// windows, by state.
+func (p *Program) checkOpenWindows(res *Result, added map[string][]string) error {
 	limit := res.Job.Space.Ceiling() / 2
 	most := limit / openWindowBytes
-	var known int64
+	var listed, fresh int
 	for _, st := range p.Windowed {
-		known += int64(len(res.Carry.windows[st.Schema.Name].closedAt))
+		windows := res.Carry.windows[st.Schema.Name]
+		listed += windows.open.byStart.Len()
+		fresh += len(added[st.Schema.Name])
 	}
-	if limit == 0 || known <= most {
+	if limit == 0 || fresh == 0 || int64(listed) <= most {
 		return nil
 	}
 	horizons := watermark.HorizonsAt(p.plan, nil, res.Job.Time)
@@ -39,13 +42,13 @@ func (p *Program) checkOpenWindows(res *Result, before Carry) error {
 		if st.Clock != plan.ClockEvent {
 			continue
 		}
-		open, added := countWindows(st, before, res.Carry, horizons.Of(st))
+		open, opened := countWindows(st, res.Carry, added[st.Schema.Name], horizons.Of(st))
 		all.future += open.future
 		all.others += open.others
-		if added.future > 0 {
+		if opened.future > 0 {
 			addsFuture = st
 		}
-		if added.others > 0 {
+		if opened.others > 0 {
 			addsOthers = st
 		}
 	}
@@ -59,25 +62,30 @@ func (p *Program) checkOpenWindows(res *Result, before Carry) error {
 }
 
 // countWindows counts the windows of a state that stay open after a batch, and those of them that the batch has added.
-func countWindows(st *plan.State, before, after Carry, horizon watermark.Horizon) (open, added windowCounts) {
+func countWindows(st *plan.State, after Carry, added []string, horizon watermark.Horizon) (open, opened windowCounts) {
 	name := st.Schema.Name
 	mark := after.Times.Least(st.TimeSources)
-	was := before.windows[name].closedAt
-	for key, closed := range after.windows[name].closedAt { // order: counts
-		if !isOpen(closed) {
-			continue
-		}
-		start := startOf(name, key)
-		if st.Schema.Window.ClosingTime(start) <= mark {
-			continue
-		}
-		isFuture := horizon.IsFutureWindow(start, st.Schema.Window.End(start))
-		open.add(isFuture)
-		if _, isKnown := was[key]; !isKnown {
-			added.add(isFuture)
+	windows := after.windows[name].open
+	count := func(counts *windowCounts, key string) {
+		if start := startOf(name, key); st.Schema.Window.ClosingTime(start) > mark {
+			counts.add(horizon.IsFutureWindow(start, st.Schema.Window.End(start)))
 		}
 	}
-	return open, added
+	later := int64(windows.byStart.Len())
+	for key := range windows.all {
+		count(&open, key)
+		later--
+		if open.future > 0 { // the later windows are in the future too
+			open.future += later
+			break
+		}
+	}
+	for _, key := range added {
+		if windows.byStart.Has(key) {
+			count(&opened, key)
+		}
+	}
+	return open, opened
 }
 
 func (c *windowCounts) add(isFuture bool) {
