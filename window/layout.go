@@ -187,6 +187,9 @@ func LoadZone(name string) (*time.Location, error) {
 	if name == "" || name == "Local" {
 		return nil, fmt.Errorf("%q is not a valid time zone; use a name such as Europe/Berlin", name)
 	}
+	if name[0] == '+' || name[0] == '-' {
+		return nil, fmt.Errorf("the time zone of a window must be a name such as Asia/Shanghai, not an offset from UTC such as %q", name)
+	}
 	z, err := zones.Load(name)
 	if err != nil {
 		return nil, fmt.Errorf("time zone %q: %w", name, err)

@@ -3,6 +3,7 @@ package window_test
 import (
 	"math"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -232,5 +233,16 @@ func TestOverlapIsBounded(t *testing.T) {
 	}
 	if window.Sliding(window.MaxOverlap*time.Second+1, time.Second).Validate() == nil {
 		t.Error("one window too many is accepted")
+	}
+	for _, counted := range []func(n, slide int64) window.Windows{window.SlidingCount, window.TrailingCount} {
+		if err := counted(3*window.MaxOverlap, 3).Validate(); err != nil {
+			t.Error(err)
+		}
+		if err := counted(3*window.MaxOverlap+1, 3).Validate(); err == nil || !strings.HasSuffix(err.Error(), "slide to at least 4") {
+			t.Errorf("one count window too many gives the error %v", err)
+		}
+		if err := counted(3*window.MaxOverlap+1, 4).Validate(); err != nil {
+			t.Error(err)
+		}
 	}
 }

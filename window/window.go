@@ -89,8 +89,8 @@ func (w Windows) ByBatchTime() Windows {
 
 const day = 24 * time.Hour
 
-// MaxOverlap is the maximum number of sliding windows that may contain one time. A value costs work and memory in each
-// of them.
+// MaxOverlap is the maximum number of sliding windows that may contain one time, and of count windows that may contain
+// one value. A value costs work and memory in each of them.
 const MaxOverlap = 10_000
 
 // Validate returns an error if w is invalid.
@@ -102,6 +102,9 @@ func (w Windows) Validate() error {
 			return fmt.Errorf("a count window must hold at least one value, not %d", w.n)
 		case w.step < 1 || w.step > w.n:
 			return fmt.Errorf("a window of %d values must begin every 1 to %d values, not %d", w.n, w.n, w.step)
+		case (w.n-1)/w.step >= MaxOverlap:
+			return fmt.Errorf("with a window of %d values every %d, each value belongs to more than %d windows; increase the slide to at least %d",
+				w.n, w.step, MaxOverlap, (w.n-1)/MaxOverlap+1)
 		case w.offset != 0 || w.zone != "" || w.byBatch:
 			return errors.New("count windows do not use time, so they take no offset, zone or batch time")
 		}

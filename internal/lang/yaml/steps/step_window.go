@@ -2,6 +2,7 @@ package steps
 
 import (
 	"cmp"
+	"fmt"
 	"strconv"
 	"time"
 
@@ -225,21 +226,31 @@ func (s *windowStep) shape(r *diag.Reporter) (shape window.Windows, ok bool) {
 	case op == "count" && every == nil:
 		return window.SlidingCount(arg.Int, arg.Int), true
 	case op == "count":
-		n, err := strconv.ParseInt(every.Text, 10, 64)
-		if err != nil || n < 1 || n > arg.Int {
-			r.Add(every.At, "", "every must be a number of rows from 1 to %d, the window size", arg.Int)
-			break
-		}
-		if s.isTrailing() {
-			return window.TrailingCount(arg.Int, n), true
-		}
-		return window.SlidingCount(arg.Int, n), true
+		return s.slidingCount(r, arg.Int, every)
 	case every != nil:
 		r.Add(every.KeyAt, "every is for sliding, months and count", "%s windows follow each other", op)
 	case op == "session":
 		return window.Session(arg.Duration), true
 	default:
 		return window.Tumbling(arg.Duration), true
+	}
+	return shape, false
+}
+
+// slidingCount reads count windows that overlap. ok is false if a problem has been reported.
+func (s *windowStep) slidingCount(r *diag.Reporter, size int64, every *setting.Node) (shape window.Windows, ok bool) {
+	slide, err := strconv.ParseInt(every.Text, 10, 64)
+	least := (size-1)/window.MaxOverlap + 1
+	switch {
+	case err != nil || slide < 1 || slide > size:
+		r.Add(every.At, "", "every must be a number of rows from %d to %d, the window size", least, size)
+	case slide < least:
+		r.Add(every.At, fmt.Sprintf("set every to at least %d, or lower count", least),
+			"with a window of %d rows every %d, each row belongs to more than %d windows", size, slide, window.MaxOverlap)
+	case s.isTrailing():
+		return window.TrailingCount(size, slide), true
+	default:
+		return window.SlidingCount(size, slide), true
 	}
 	return shape, false
 }
