@@ -2,7 +2,9 @@ package sqlquery
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/sqlc-dev/oliphant/ast"
@@ -495,6 +497,12 @@ func (s *scope) alignWindows(w *algebra.Windows, args []*ast.Node, t sqlfunc.Val
 			s.Errorf(pgerror.InvalidParameterValue, at, "as in interval '4 days', before the time zone",
 				"the offset of %s() must be a constant interval without months", function)
 			return false
+		case len(args) == 1 && offset != 0 && mayBeZone(v):
+			text := v.X.Value.Str()
+			hint := fmt.Sprintf("for local time, name the zone, as in 'Asia/Shanghai'; to shift the windows by %s, write interval '%s'",
+				offset, text)
+			s.Errorf(pgerror.InvalidParameterValue, at, hint, "'%s' could be the time zone or the offset of %s()", text, function)
+			return false
 		case w.Calendar:
 			w.Offset = offset
 		default:
@@ -502,6 +510,12 @@ func (s *scope) alignWindows(w *algebra.Windows, args []*ast.Node, t sqlfunc.Val
 		}
 	}
 	return true
+}
+
+// mayBeZone reports whether a constant interval is text without a type or a unit, such as '+08:00' or '-5'. Elsewhere,
+// such text is a time zone.
+func mayBeZone(v sqlfunc.Value) bool {
+	return v.Type == sqlfunc.Unknown && strings.Trim(strings.TrimSpace(v.X.Value.Str()), "+-:.0123456789") == ""
 }
 
 // windowZone returns the time zone v of windows over the time t. It returns "" after a mistake.
