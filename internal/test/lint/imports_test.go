@@ -80,6 +80,9 @@ var owners = map[string][]string{
 	"golang.org/x/oauth2":       {"emitter/kafka"},
 	"gocloud.dev":               {"connect/blob"},
 
+	// Copy-on-write trees. Pebble links this library too.
+	"github.com/RaduBerinde/btreemap": {"internal/runtime/compute"},
+
 	// Formats.
 	compress:                        {"emitter/file", "internal/format", "internal/runtime/inbox", "pebblestate", "savepoint", "sink/filesink"},
 	"github.com/fsnotify":           {"internal/base/fswatch"},
