@@ -31,6 +31,8 @@ type Survey struct {
 	Numbering string
 	// IsFile says that the partition is a file, to which Status.FoundEnd and Env.OrderMatters apply.
 	IsFile bool
+	// Turn is the index of a file in the order in which the source applies its files if Env.OrderMatters is set.
+	Turn int
 	// Err is the reason why the partition could not be queried. The offsets are then -1.
 	Err error
 }

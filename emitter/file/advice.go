@@ -14,6 +14,7 @@ var (
 	rotateOn          = phrase.Option("rotate", "true").InGo("file.Source.Rotate(true)")
 	rotateOff         = phrase.Option("rotate", "false").InGo("file.Source.Rotate(false)")
 	arrivalSetting    = phrase.Option("order", "arrival").Where("under file").InGo("file.Source.OrderByArrival")
+	nameOrderSetting  = phrase.Option("order", "name").Where("under file").InGo("file.Source.OrderByName")
 	ignoreLogSetting  = phrase.Option("ignore_table_log", "true").Where("under file").InGo("file.Source.IgnoreTableLog")
 	ignoreLostSetting = phrase.Option("ignore_lost_lines", "true").Where("under file").InGo("file.Source.IgnoreLostLines")
 	utf16Setting      = phrase.Option("encoding", "utf-16le").Where("under file").InGo(`file.Format.Encoding = "utf-16le"`)

@@ -78,6 +78,11 @@ type Emitter struct {
 	grown    []*partition        // those that notifications have woken since the last call of rest
 	doubts   []doubt             // see findDoubts
 
+	// sequence has the admitted files in the order in which they are applied.
+	sequence []*partition
+	// committed is the number of files at the start of sequence that have committed as far as the next one waits for.
+	committed int
+
 	warned struct{ header, crowded, link, hardLink bool }
 
 	// refused is a permanent error that occurred while looking for files. Err does not report it during a replay, which
@@ -168,31 +173,12 @@ func (e *Emitter) Admit(ps []batch.Position) {
 func (e *Emitter) list(added []*partition) {
 	byID := func(a, b *partition) int { return a.id.Compare(b.id) }
 	slices.SortFunc(added, byID)
-	for _, f := range added {
-		e.wake(f)
-	}
 	e.order = append(e.order, added...)
 	slices.SortFunc(e.order, byID)
 	e.linkSequences()
-}
-
-// linkSequences links each file to the one before it, if it has to wait for that.
-func (e *Emitter) linkSequences() {
-	var prev *partition
-	for _, f := range e.order {
-		f.prev = nil
-		f.precedes = false
-		switch {
-		case prev == nil:
-		case e.source.ordered || prev.id.Topic == f.id.Topic:
-			f.prev = prev
-			prev.leads = true
-		case e.inOrder:
-			f.prev = prev
-			prev.precedes = true
-			prev.followed = true
-		}
-		prev = f
+	slices.SortFunc(added, func(a, b *partition) int { return a.turn - b.turn })
+	for _, f := range added {
+		e.wake(f)
 	}
 }
 
@@ -220,7 +206,7 @@ func (e *Emitter) Plan(p batch.Partition, from int64, limit emitter.Limit) (r ba
 	if from < f.low() {
 		e.goBack(f, from)
 	}
-	due := f.prev == nil || f.prev.through
+	due := e.isDue(f)
 	f.planned = from
 	if due {
 		if r, ok = f.plan(from, limit); ok {
@@ -298,6 +284,7 @@ func (e *Emitter) Ack(_ batch.Txid, ranges []batch.Range) {
 			e.surface(f)
 		}
 	}
+	e.countCommitted()
 	e.work.Broadcast()
 }
 
@@ -324,22 +311,26 @@ func (e *Emitter) Err() error {
 func (e *Emitter) Status() []emitter.Status {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	// current is the last file of a sequence that has planned records, or else its first file.
+	var current *partition
+	for _, f := range e.sequence {
+		f.dormant = false
+		switch {
+		case f.prev == nil || f.prev.precedes:
+			current = f
+		case f.planned > 0 && (f.prev.through || current.planned == 0):
+			current.dormant = true
+			current = f
+		default:
+			f.dormant = true
+		}
+	}
 	st := make([]emitter.Status, len(e.order))
-	// current is the index of the last file of a sequence that has planned records, or else of its first file.
-	current := 0
 	for i, f := range e.order {
 		st[i] = f.status()
 		if st[i].AtEnd && e.listErr != nil {
 			st[i].AtEnd = false
 			st[i].Err = e.listErr
-		}
-		switch {
-		case f.prev == nil || f.prev.precedes:
-			current = i
-		case f.planned > 0 && (f.prev.through || e.order[current].planned == 0):
-			st[current].Dormant, current = true, i
-		default:
-			st[i].Dormant = true
 		}
 	}
 	return st

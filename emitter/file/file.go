@@ -10,6 +10,13 @@
 // For CSV and JSON, what Format leaves open is detected from the beginning of each file. The result is part of the
 // identity of the file's ranges, so a restart and a replay read the file the same way.
 //
+// # Order
+//
+// If a result depends on the order of the records, as a table does, waiting files are applied in the order of the listed
+// paths. Within a path, counters and year-first dates go by value, rotated logs oldest first, and random names by
+// modification time. Other names go in their own order, and stop the pipeline if the modification times disagree with it by
+// more than a minute.
+//
 // # The last line
 //
 // A last line without a line end is a record in a compressed file, and in any file once Ends has been called, as a
@@ -111,18 +118,19 @@ func (s Source) WithColumns(names ...string) Source {
 	return s
 }
 
-// OrderByName returns a source that reads its files as one sequence, in the byte order of their names. Only the current
-// file then holds the watermark back. By default each file does, and files are read in that order only if a result
-// depends on it, as a table does. Records that are appended to an earlier file are read when they arrive.
+// OrderByName returns a source that reads the files of all its paths as one sequence, in the order of their names.
+// Numbers are compared by value, and rotated logs come oldest first. Only the current file then holds the watermark back.
+// By default each file does. Records that are appended to an earlier file are read when they arrive.
 func (s Source) OrderByName() Source {
 	s.ordered = true
 	s.onArrival = false
 	return s
 }
 
-// OrderByArrival returns a source that applies each new file when it arrives, whatever its name. Files that are found
-// together are still applied in the order of their names. By default, if a result depends on the order, a new file stops
-// the pipeline if a date or a counter in its name puts it before a file that has been read.
+// OrderByArrival returns a source that applies each new file when it arrives, whatever its name. Files that wait together
+// keep the default order, and their modification times decide where the names are unclear. By default, if a result
+// depends on the order, such files stop the pipeline. So does a new file whose date or counter puts it before a file of the
+// same path that has been read.
 func (s Source) OrderByArrival() Source {
 	s.ordered = false
 	s.onArrival = true

@@ -5,9 +5,10 @@ import (
 	"encoding/json"
 	"math"
 	"os"
+	"slices"
 )
 
-// The records that a file has when it is found may be in any order, and belong before those of files with later names.
+// The records that a file has when it is found may be in any order, and belong before those of later files.
 // So do the records that it has when such a file is found. Records that are appended afterwards count as arriving at that
 // time. This file finds the boundary between the two.
 
@@ -36,12 +37,14 @@ func (f *partition) settleFoundEnd() bool {
 	return true
 }
 
-// extendFoundEnds moves the boundary of each file before the given name to the file's present end. The file may have
-// been found while it was being copied, or its last line may still wait for a line end. The caller holds e.mu.
-func (e *Emitter) extendFoundEnds(name string, infos map[string]os.FileInfo) {
-	for _, f := range e.order {
+// extendFoundEnds moves the boundary of each file before a new one to the file's present end. The file may have been
+// found while it was being copied, or its last line may still wait for a line end. The caller holds e.mu.
+func (e *Emitter) extendFoundEnds(infos map[string]os.FileInfo) {
+	isBeforeNew := false
+	for _, f := range slices.Backward(e.inSequence(slices.Concat(e.order, e.offered()))) {
+		isBeforeNew = isBeforeNew || !f.admitted
 		info := infos[f.path]
-		if f.id.Topic >= name || info == nil || f.info == nil || f.complete || f.failed != nil {
+		if !isBeforeNew || !f.admitted || info == nil || f.info == nil || f.complete || f.failed != nil {
 			continue
 		}
 		f.followed = true

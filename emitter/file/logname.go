@@ -73,14 +73,23 @@ func parseLogName(name string) logName {
 
 func (n logName) rotated() bool { return n.suffix != "" || n.compressed }
 
+// maxAge is the highest suffix that is taken for an age.
+const maxAge = 999
+
+// age returns the suffix if it is a number that each rotation raises, as in app.log.2.
+func (n logName) age() (age int, ok bool) {
+	age, err := strconv.Atoi(n.suffix)
+	return age, err == nil && age <= maxAge && (n.suffix[0] != '0' || age == 0 && len(n.suffix) <= 3)
+}
+
 // compareAge orders the files of one log from the oldest to the one that is being written.
 func (n logName) compareAge(m logName) int {
 	rank := func(n logName) (class, index int) {
-		switch i, err := strconv.Atoi(n.suffix); {
+		switch age, ok := n.age(); {
 		case n.suffix == "":
 			return 2, 0
-		case err == nil && len(n.suffix) <= 3 && (n.suffix[0] != '0' || i == 0):
-			return 1, -i // each rotation raises the numbers
+		case ok:
+			return 1, -age
 		}
 		return 0, 0
 	}

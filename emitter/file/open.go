@@ -83,8 +83,8 @@ func (e *Emitter) find(ctx context.Context, saved []batch.Position, first bool) 
 	if e.rotates() {
 		err = e.followAtStart(ctx, first)
 	} else {
-		e.bind(files)
-		err = cmp.Or(e.refuseRotated(ctx, e.fresh), e.refuseOvertaken(e.fresh))
+		added := e.bind(files)
+		err = cmp.Or(e.refuseRotated(ctx, e.fresh), e.refuseMisordered(added))
 	}
 	err = cmp.Or(refusal, err)
 	e.replaying = len(saved) == 0 && !first
@@ -106,16 +106,23 @@ func (e *Emitter) expand() ([]found, error) {
 	})
 }
 
-// bind assigns each file to the partition with its name.
-func (e *Emitter) bind(files []found) {
+// bind assigns each file to the partition with its name. If the files are sorted, it returns the ranks of the new ones.
+func (e *Emitter) bind(files []found) (added []*rank) {
 	for _, file := range files {
+		var r *rank
+		if e.sortsFiles() {
+			r = e.newRank(file)
+		}
 		id := e.partitionOf(file.name)
 		if f := e.parts[id]; f != nil {
 			f.location, f.gone = file.location, false
 		} else {
 			e.add(id, file.location, nil)
+			added = append(added, r)
 		}
+		e.parts[id].rank = r
 	}
+	return added
 }
 
 func (e *Emitter) partitionOf(name string) batch.Partition {

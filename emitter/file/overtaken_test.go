@@ -7,6 +7,10 @@ import (
 	"github.com/tridentd/tridentd/batch"
 )
 
+func rankOfName(name string) *rank {
+	return &rank{fileName: parseName(name, 0, func(string) bool { return false })}
+}
+
 func TestOnlyDatesAndCountersPutANameBeforeAnother(t *testing.T) {
 	for _, c := range []struct {
 		arrives, read string
@@ -21,6 +25,12 @@ func TestOnlyDatesAndCountersPutANameBeforeAnother(t *testing.T) {
 		{"2026-03-02-1.csv", "2026-03-02-2.csv", true},
 		{"year=2025/month=12/day=31/part-0-b.json", "year=2026/month=01/day=01/part-0-a.json", true},
 		{"1767225600.json", "1767312000.json", true},
+		{"d/9.csv", "d/10.csv", true},
+		{"2026-9-30.csv", "2026-10-1.csv", true},
+		{"2026-10-1.csv", "2026-9-30.csv", false},
+		{"20260302-0060.csv", "20260302-0059.csv", false},
+		{"app.log.1", "app.log.2", false},
+		{"01-04-2026.csv", "31-03-2026.csv", false},
 		{"d/3.csv", "d/2.csv", false},
 		{"d/10.csv", "d/9.csv", false},
 		{"a.csv", "b.csv", false},
@@ -31,7 +41,7 @@ func TestOnlyDatesAndCountersPutANameBeforeAnother(t *testing.T) {
 		{"host1-2026-03-03.log", "host2-2026-03-02.log", false},
 		{"part-00000-c0.json", "part-00001-c0.json", false},
 	} {
-		arrives, read := parseName(c.arrives), parseName(c.read)
+		arrives, read := rankOfName(c.arrives), rankOfName(c.read)
 		if got := arrives.series == read.series && arrives.isBefore(read); got != c.isBefore {
 			t.Errorf("%s is before %s: %t", c.arrives, c.read, got)
 		}

@@ -76,8 +76,12 @@ type partition struct {
 	// precedes says that the next file waits only for the records below foundEnd. Each of the two holds the watermark.
 	precedes bool
 	through  bool // this file and those before it are planned as far as the next one waits for
-	// followed says that a file with a later name, which must be applied after this one, has been found.
-	followed bool
+	// followed says that a file which must be applied after this one has been found.
+	followed    bool
+	needsCommit bool  // its name is lower than that of prev, so the two cannot be in one batch
+	dormant     bool  // see emitter.Status.Dormant
+	turn        int   // its index in Emitter.sequence
+	rank        *rank // see Emitter.rankOf
 }
 
 // low returns the lowest offset that can be planned without reading the file again.
@@ -200,6 +204,7 @@ func (f *partition) ack(n int64) {
 func (f *partition) status() emitter.Status {
 	s := emitter.Status{Partition: f.id, End: -1, LogEnd: -1, Start: 0, Err: cmp.Or(f.failed, f.trouble, f.stalled, f.unseen)}
 	s.FoundEnd = f.foundEnd
+	s.Dormant = f.dormant
 	if f.gone {
 		s.Start = f.acked
 	}

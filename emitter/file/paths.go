@@ -24,6 +24,7 @@ type location struct {
 // found is a file that a source's paths name.
 type found struct {
 	location
+	listed  int         // the index of the first path that covers it
 	named   bool        // it is named explicitly and not by a pattern, so it must exist
 	skipped bool        // see hive.Skips and hive.Uncommitted
 	info    os.FileInfo // nil if it does not exist
@@ -52,7 +53,7 @@ func checkPattern(g string) error {
 func expand(dir string, globs []string, keep func(name string) bool) ([]found, error) {
 	var all []found
 	seen := map[string]bool{} // by path: a file that two globs name is one partition
-	for _, g := range globs {
+	for i, g := range globs {
 		files, err := filesOf(dir, g)
 		if err != nil {
 			return nil, err
@@ -61,6 +62,7 @@ func expand(dir string, globs []string, keep func(name string) bool) ([]found, e
 			wanted := !f.skipped || keep != nil && keep(f.name)
 			if wanted && !seen[f.path] {
 				seen[f.path] = true
+				f.listed = i
 				all = append(all, f)
 			}
 		}
@@ -138,8 +140,11 @@ func regularFiles(dir, glob string, paths []string) (files []found, _ error) {
 }
 
 // matches reports whether the source's paths cover a file, which need not exist and may be one that they skip.
-func (s Source) matches(name string) bool {
-	return slices.ContainsFunc(s.globs, func(glob string) bool {
+func (s Source) matches(name string) bool { return s.pathOf(name) >= 0 }
+
+// pathOf returns the index of the first path that covers a file, or -1.
+func (s Source) pathOf(name string) int {
+	return slices.IndexFunc(s.globs, func(glob string) bool {
 		glob, name := filepath.Clean(glob), filepath.FromSlash(name)
 		ok, _ := filepath.Match(glob, name) // Open has checked the patterns
 		return ok || glob == name || strings.HasPrefix(name, glob+string(filepath.Separator))

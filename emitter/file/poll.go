@@ -242,8 +242,10 @@ func (e *Emitter) discover(files []found, when occasion) error {
 	if when == whileRunning {
 		e.seen = map[string]os.FileInfo{}
 	}
+	ranks := e.sortFound(files)
 	var starts []batch.Position
-	isBlocked := false // an earlier name is still being written
+	var added []*rank
+	isBlocked := false // an earlier file is still being written
 	for _, file := range files {
 		e.mu.Lock()
 		f := e.parts[e.partitionOf(file.name)]
@@ -262,6 +264,7 @@ func (e *Emitter) discover(files []found, when occasion) error {
 		}
 		if f == nil {
 			starts = append(starts, batch.Position{Partition: e.partitionOf(file.name)})
+			added = append(added, ranks[file.name])
 		} else if err := e.revive(e.ctx, f); err != nil {
 			return err
 		}
@@ -271,21 +274,48 @@ func (e *Emitter) discover(files []found, when occasion) error {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if err := e.refuseOvertaken(starts); err != nil {
+	if err := e.refuseMisordered(added); err != nil {
 		return err
 	}
-	if e.inOrder {
-		last := slices.MaxFunc(starts, func(a, b batch.Position) int { return a.Compare(b.Partition) })
-		e.extendFoundEnds(last.Topic, infosByPath(listed))
+	for i, p := range starts {
+		e.warnIfOutOfOrder(added[i])
+		e.add(p.Partition, location{p.Topic, resolve(e.dir, p.Topic)}, nil).rank = added[i]
 	}
-	for _, p := range starts {
-		if n := len(e.order); e.source.ordered && n > 0 && e.order[n-1].planned > 0 && p.Topic < e.order[n-1].id.Topic {
-			e.log.Warn("a file is read out of order: a later name has been read already", "path", p.Topic)
-		}
-		e.add(p.Partition, location{p.Topic, resolve(e.dir, p.Topic)}, nil)
+	if e.inOrder {
+		e.extendFoundEnds(infosByPath(listed))
 	}
 	e.signal()
 	return nil
+}
+
+// sortFound puts new files into the order in which they are applied, if that matters, and returns their ranks by name.
+func (e *Emitter) sortFound(files []found) map[string]*rank {
+	if !e.sortsFiles() {
+		return nil
+	}
+	byName := make(map[string]*rank, len(files))
+	ranks := make([]*rank, len(files))
+	for i, file := range files {
+		ranks[i] = e.newRank(file)
+		ranks[i].index = i
+		byName[file.name] = ranks[i]
+	}
+	e.source.sortRanks(ranks)
+	unsorted := slices.Clone(files)
+	for i, r := range ranks {
+		files[i] = unsorted[r.index]
+	}
+	return byName
+}
+
+// warnIfOutOfOrder warns of a new file that belongs before the end of a sequence that has been reached. r may be nil.
+func (e *Emitter) warnIfOutOfOrder(r *rank) {
+	if r == nil || !e.source.ordered || len(e.sequence) == 0 {
+		return
+	}
+	if last := e.sequence[len(e.sequence)-1]; last.planned > 0 && r.key < e.rankOf(last).key {
+		e.log.Warn("a file is read out of order: a later name has been read already", "path", r.text)
+	}
 }
 
 // revive resumes a saved partition whose file has returned.

@@ -2,7 +2,6 @@ package file
 
 import (
 	"context"
-	"slices"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
@@ -14,6 +13,7 @@ var _ emitter.Surveyed = Source{}
 // Survey reads the existing files to count their records. As with Ends, a last line without a line end counts. Files
 // that no longer exist are not listed. The records have no timestamps.
 func (s Source) Survey(ctx context.Context, id string, framing emitter.Framing, env emitter.Env, q emitter.SurveyQuery) ([]emitter.Survey, error) {
+	env.OrderMatters = true // for emitter.Survey.Turn
 	em, err := s.IgnoreLostLines().Open(id, framing, env)
 	if err != nil {
 		return nil, err
@@ -37,9 +37,18 @@ func (s Source) Survey(ctx context.Context, id string, framing emitter.Framing, 
 	if err != nil {
 		return nil, err
 	}
+	var files []*partition
+	for _, g := range e.generations() {
+		if !g.gone {
+			files = append(files, g.f)
+		}
+	}
+	for i, f := range e.inSequence(files) {
+		f.turn = i
+	}
 	var all []emitter.Survey
-	for _, g := range slices.DeleteFunc(e.generations(), func(g *generation) bool { return g.gone }) {
-		all = append(all, e.survey(ctx, g.f))
+	for _, f := range files {
+		all = append(all, e.survey(ctx, f))
 	}
 	return all, nil
 }
@@ -58,7 +67,7 @@ func (e *Emitter) survey(ctx context.Context, f *partition) emitter.Survey {
 	if err != nil {
 		return emitter.Unasked(f.id, err)
 	}
-	s := emitter.Survey{Partition: f.id, End: n, LogEnd: n, At: -1, Invalid: invalid, IsFile: true}
+	s := emitter.Survey{Partition: f.id, End: n, LogEnd: n, At: -1, Invalid: invalid, IsFile: true, Turn: f.turn}
 	if f.form != nil {
 		form := *f.form
 		form.at = fingerprint{}

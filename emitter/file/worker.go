@@ -85,7 +85,7 @@ func (e *Emitter) pick() *partition {
 	for i, f := range e.opened {
 		// Other files wait for the current one, and may have used up the budget. It may therefore always read one
 		// block.
-		current := f.prev != nil && f.prev.through || f.prev == nil && (f.isAwaited() || e.aligned)
+		current := f.prev != nil && e.isDue(f) || f.prev == nil && (f.isAwaited() || e.aligned)
 		needed := f.ahead == 0 && current
 		switch {
 		case i > 0 && !current && e.source.shared.crowded.Load():

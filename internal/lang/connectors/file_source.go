@@ -58,9 +58,10 @@ func FileSourceSettings() []connector.Setting {
 func fileSequenceSettings() []connector.Setting {
 	return []connector.Setting{
 		{
-			Name: "order", Kind: connector.Enum, Enum: []string{"name", "arrival"}, Default: "by name if a result depends on it",
-			Doc: "`name` reads the files as one sequence, in which only the current file holds the watermark back. " +
-				"`arrival` accepts a new file whose name belongs before one that has been read.",
+			Name: "order", Kind: connector.Enum, Enum: []string{"name", "arrival"}, Default: "by path and name if a result depends on it",
+			Doc: "`name` reads the files of all paths as one sequence, in which only the current file holds the watermark back. " +
+				"`arrival` accepts a new file that belongs before one that has been read, and applies files with " +
+				"[unclear names](files.md#order) by modification time.",
 		},
 		{
 			Name: "rotate", Kind: connector.Bool, Default: "rotation stops the run",

@@ -1,0 +1,227 @@
+package file
+
+import (
+	"cmp"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+// This file decides in which order files are applied, where that matters. The source's paths come in the listed order.
+// The files of one path are sorted by their names. Modification times decide only what the names leave open.
+
+const (
+	// timeTolerance is the difference in modification times that copying a set of files can cause.
+	timeTolerance = time.Minute
+	// maxExactlyTimed is the number of waiting files up to which their exact modification times order them. More files are
+	// ordered to the minute, because each file that goes before a lower name takes another batch.
+	maxExactlyTimed = 256
+)
+
+// rank has the facts about a file that decide when it is applied.
+type rank struct {
+	fileName
+	path     int       // the index of its path; -1 if it belongs before all of them
+	modified time.Time // when the file was found; zero if that is unknown, as for a log's generation
+	isEmpty  bool
+	isBegun  bool // records have been read from it
+
+	// The remaining fields are working values of a sort.
+	index int // in the caller's list
+	day   string
+	turn  int64
+}
+
+// conflict is a pair of waiting files whose names and modification times disagree.
+type conflict struct{ firstByName, firstByTime *rank }
+
+// sortsFiles reports whether the files are applied in an order of their own. A source transaction may span several
+// files, which must then be in one batch, and a batch has them in partition order.
+func (e *Emitter) sortsFiles() bool { return e.inOrder || e.source.ordered && !e.aligned }
+
+// newRank returns the rank of a listed file.
+func (e *Emitter) newRank(file found) *rank {
+	r := &rank{path: file.listed}
+	fixed := 0
+	if r.path >= 0 {
+		glob := filepath.ToSlash(filepath.Clean(e.source.globs[r.path])) + "/"
+		fixed = strings.LastIndexByte(file.name[:commonPrefix(file.name, glob)], '/') + 1
+	}
+	r.fileName = parseName(file.name, fixed, e.exists)
+	if file.info != nil {
+		r.modified = file.info.ModTime()
+		r.isEmpty = file.info.Size() == 0
+	}
+	switch {
+	case e.source.ordered:
+		r.path = 0
+	case e.rotates() && !e.exists(file.name): // it has only rotated files, as an archive directory does
+		r.path = -1
+	case r.log != "" && e.source.matches(r.log):
+		r.path = min(r.path, e.source.pathOf(r.log))
+	}
+	return r
+}
+
+func (e *Emitter) exists(name string) bool {
+	_, err := os.Stat(resolve(e.dir, name))
+	return err == nil
+}
+
+// rankOf returns the rank of a partition. The caller holds e.mu.
+func (e *Emitter) rankOf(f *partition) *rank {
+	if f.rank == nil { // it is a log's generation, or was missing at the start
+		f.rank = e.newRank(found{location: location{name: f.id.Topic}, listed: e.source.pathOf(f.id.Topic)})
+	}
+	f.rank.isBegun = f.planned > 0 || f.id.Number > 0
+	return f.rank
+}
+
+// inSequence returns files in the order in which they are applied. The generations of a log must be adjacent and in
+// order, and stay so. The caller holds e.mu.
+func (e *Emitter) inSequence(files []*partition) []*partition {
+	if !e.sortsFiles() {
+		return files
+	}
+	ranks := make([]*rank, 0, len(files))
+	for i, f := range files {
+		if i == 0 || f.id.Topic != files[i-1].id.Topic {
+			r := e.rankOf(f)
+			r.index = i
+			ranks = append(ranks, r)
+		}
+	}
+	e.source.sortRanks(ranks)
+	sequence := make([]*partition, 0, len(files))
+	for _, r := range ranks {
+		for i := r.index; i < len(files) && files[i].id.Topic == r.text; i++ {
+			sequence = append(sequence, files[i])
+		}
+	}
+	return sequence
+}
+
+// sortRanks puts files into the order in which they are applied. It returns a conflict that only the user can settle, if
+// there is one. Those files are then in the order of their modification times.
+func (s Source) sortRanks(all []*rank) (unsettled *conflict) {
+	slices.SortStableFunc(all, func(a, b *rank) int { return a.path - b.path })
+	for _, files := range groups(all, func(a, b *rank) bool { return a.path == b.path }) {
+		sortByName(files)
+		switch {
+		case s.ordered:
+		case slices.ContainsFunc(files, func(r *rank) bool { return r.date == "" }):
+			unsettled = cmp.Or(unsettled, sortByArrival(files))
+		default:
+			sortByDate(files)
+		}
+	}
+	return unsettled
+}
+
+// groups splits a list between the neighbours that do not belong together.
+func groups(all []*rank, together func(a, b *rank) bool) (parts [][]*rank) {
+	start := 0
+	for i := range all {
+		if i+1 == len(all) || !together(all[i], all[i+1]) {
+			parts = append(parts, all[start:i+1])
+			start = i + 1
+		}
+	}
+	return parts
+}
+
+// sortByName compares numbers by value. Names of one length whose letters differ are compared by their bytes, because
+// they may count in hexadecimal.
+func sortByName(files []*rank) {
+	first := files[0]
+	hasLetters := slices.ContainsFunc(files, func(r *rank) bool { return r.series != first.series })
+	needsKeys := slices.ContainsFunc(files, func(r *rank) bool { return len(r.text) != len(first.text) || r.log != "" })
+	slices.SortFunc(files, func(a, b *rank) int {
+		if a.key == b.key || hasLetters && !needsKeys {
+			return strings.Compare(a.text, b.text)
+		}
+		return strings.Compare(a.key, b.key)
+	})
+}
+
+// sortByDate merges the series of files that are sorted by name, so that export-2026-03-01 goes before changes-2026-03-02.
+// Each series keeps its order, because a counter after a date can look like a time.
+func sortByDate(files []*rank) {
+	for i, r := range files {
+		r.day = r.date
+		if i > 0 && r.series == files[i-1].series {
+			r.day = max(r.day, files[i-1].day)
+		}
+	}
+	slices.SortStableFunc(files, func(a, b *rank) int { return strings.Compare(a.day, b.day) })
+	for _, sameDay := range groups(files, func(a, b *rank) bool { return a.day == b.day }) {
+		sortByArrival(sameDay)
+	}
+}
+
+// sortByArrival reorders files that are sorted by name, except where one name clearly follows another. Files that have
+// been begun go first. The others go by their modification times, if most names are random or there is a conflict. It
+// returns that conflict, unless the names may be random.
+func sortByArrival(files []*rank) *conflict {
+	var waiting, random int
+	for _, r := range files {
+		if !r.isBegun {
+			waiting++
+			if r.isRandom {
+				random++
+			}
+		}
+	}
+	areRandom := 2*random >= waiting
+	c := findConflict(files)
+	var floor, highest int64 // of the files that the current one follows; of those and its peers
+	for i, r := range files {
+		switch {
+		case r.isBegun:
+			r.turn = 0
+		case c == nil && !areRandom:
+			r.turn = 1
+		case waiting > maxExactlyTimed:
+			r.turn = max(r.modified.Truncate(timeTolerance).UnixMicro(), 1)
+		default:
+			r.turn = max(r.modified.UnixMicro(), 1)
+		}
+		switch prev := files[max(i-1, 0)]; {
+		case r.follows(&prev.fileName):
+			floor = highest
+		case r.stem != prev.stem:
+			floor, highest = 0, 0
+		case r.id == prev.id && countsUpTo(onlyDifference(prev.text, r.text)): // two files of one job
+			r.turn = max(r.turn, prev.turn)
+		}
+		r.turn = max(r.turn, floor)
+		highest = max(highest, r.turn)
+	}
+	slices.SortStableFunc(files, func(a, b *rank) int { return cmp.Compare(a.turn, b.turn) })
+	if c == nil || areRandom || mayBeRandom(&c.firstByName.fileName, &c.firstByTime.fileName) {
+		return nil
+	}
+	return c
+}
+
+// findConflict looks for a waiting file that is much older than one before it, and does not clearly follow that one.
+func findConflict(files []*rank) *conflict {
+	var newest, rival *rank // of all files so far; of those that the current one does not follow
+	for i, r := range files {
+		if i > 0 && !r.follows(&files[i-1].fileName) {
+			rival = newest
+		}
+		if r.isBegun || r.isEmpty || r.modified.IsZero() {
+			continue
+		}
+		if rival != nil && rival.modified.Sub(r.modified) > timeTolerance {
+			return &conflict{rival, r}
+		}
+		if newest == nil || r.modified.After(newest.modified) {
+			newest = r
+		}
+	}
+	return nil
+}
