@@ -112,6 +112,7 @@ func (r *run) survey(ctx context.Context, how *Filling, tables []txstate.StaticV
 	}
 	for i := range in.phases {
 		ph := &in.phases[i]
+		in.sortByTurn(ph.ranges)
 		for _, total := range ph.totals(in.inOrder) { // order: a maximum
 			ph.batches = max(ph.batches, (total-1)/cmp.Or(r.plan.Batch.MaxRecords, syntheticRecords)+1)
 		}
@@ -208,8 +209,46 @@ func (in *input) addTo(ph *phase, g batch.Range, most int64) {
 	}
 }
 
+// sortByTurn puts the files of each source whose order matters into the order in which they are applied.
+func (in *input) sortByTurn(ranges []batch.Range) {
+	sorting.Stable(ranges, func(a, b batch.Range) int {
+		if a.Source != b.Source || !in.inOrder[a.Source] {
+			return a.Compare(b.Partition)
+		}
+		return in.held[a.Partition].Turn - in.held[b.Partition].Turn
+	})
+}
+
+// synthetic yields the ranges of each synthetic batch. A batch applies its ranges in partition order, so a file that
+// follows one with a higher name begins another batch.
+func (in *input) synthetic(yield func([]txstate.RangeEntry) bool) {
+	for _, ph := range in.phases {
+		for i := range ph.batches {
+			ranges := ph.rangesOf(i, in.inOrder)
+			start := 0
+			for end := 1; end < len(ranges); end++ {
+				if !in.inOrder[ranges[end].Source] || ranges[end-1].Compare(ranges[end].Partition) < 0 {
+					continue
+				}
+				if !yield(ranges[start:end:end]) {
+					return
+				}
+				start = end
+			}
+			if !yield(ranges[start:]) {
+				return
+			}
+		}
+	}
+}
+
 // batches returns the number of synthetic batches.
-func (in *input) batches() int64 { return in.phases[0].batches + in.phases[1].batches }
+func (in *input) batches() (n int64) {
+	for range in.synthetic {
+		n++
+	}
+	return n
+}
 
 // totals returns the number of offsets that the phase reads from each of the given sources.
 func (ph *phase) totals(sources map[string]bool) map[string]int64 {
@@ -252,20 +291,18 @@ func (in *input) withSynthetic(recorded iter.Seq2[txstate.Entry, error]) iter.Se
 	return func(yield func(txstate.Entry, error) bool) {
 		var txid batch.Txid
 		next := map[batch.Partition]int64{}
-		for _, ph := range in.phases {
-			for i := range ph.batches {
-				txid++
-				e := txstate.Entry{
-					Txid: txid, Attempt: batch.Attempt{Epoch: 1, N: 1}, Time: in.clock, Seed: xxhash.Sum64String(txid.String()), Ranges: ph.rangesOf(i, in.inOrder), Idle: in.idle,
-				}
-				e.HeldWatermarks = in.unsorted
-				if txid == 1 {
-					e.Joined, e.Statics = in.joined, in.tables
-				}
-				connect(&e, next)
-				if !yield(e, nil) {
-					return
-				}
+		for ranges := range in.synthetic {
+			txid++
+			e := txstate.Entry{
+				Txid: txid, Attempt: batch.Attempt{Epoch: 1, N: 1}, Time: in.clock, Seed: xxhash.Sum64String(txid.String()), Ranges: ranges, Idle: in.idle,
+			}
+			e.HeldWatermarks = in.unsorted
+			if txid == 1 {
+				e.Joined, e.Statics = in.joined, in.tables
+			}
+			connect(&e, next)
+			if !yield(e, nil) {
+				return
 			}
 		}
 		for e, err := range recorded {

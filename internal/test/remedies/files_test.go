@@ -5,8 +5,10 @@ import (
 	"compress/gzip"
 	"encoding/json"
 	"fmt"
+	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/batch"
@@ -129,6 +131,61 @@ streams:
 		p.continuesWith("a,6 b,7")
 		p.command("migrate", "--rebuild", "all", "--from-input").succeeds()
 		p.continuesWith("a,6 b,7")
+	}
+}
+
+func TestFilesAreAppliedInTheListedOrderAndByTheirCounters(t *testing.T) {
+	t.Parallel()
+	inSQL := newProject(t, "p.sql", shortLedger+`
+CREATE TABLE prices (k text PRIMARY KEY, n int)
+  WITH (connector = 'file', paths = 'export.jsonl', paths = 'changes/*', format = 'json');
+CREATE MATERIALIZED VIEW totals AS SELECT k, sum(n) AS n FROM prices GROUP BY k;`)
+	inYAML := newProject(t, "p.yaml", `pipeline: p
+sources:
+  prices: {file: {paths: [export.jsonl, changes/*]}, decode: json, types: {k: string, n: int}}
+streams:
+  totals: {from: prices, steps: [{group_by: [k]}, {aggregate: {n: last(n)}}]}
+`)
+	type price struct {
+		K string
+		N int64
+	}
+	inGo := projectInGo(t)
+	files := file.Paths(inGo.path("export.jsonl"), inGo.path("changes/*"))
+	prices := engine.From(inGo.rewrite(), "prices", files, codec.JSON[price]())
+	byKey := engine.GroupBy(prices, func(v price) string { return v.K }, "k")
+	engine.Aggregate(byKey, "totals", agg.LastOf("n", func(v price) int64 { return v.N }))
+
+	for _, p := range []*project{inSQL, inYAML, inGo} {
+		p.write("export.jsonl", `{"k":"a","n":1}`+"\n"+`{"k":"b","n":1}`+"\n")
+		p.write("changes/9.jsonl", `{"k":"a","n":9}`+"\n"+`{"k":"b","n":9}`+"\n")
+		p.write("changes/10.jsonl", `{"k":"a","n":10}`+"\n")
+		p.continuesWith("a,10 b,9")
+		for n := 11; n <= 14; n++ { // a short ledger then lacks the first files
+			p.write(fmt.Sprintf("changes/%d.jsonl", n), `{"k":"c","n":0}`+"\n")
+			p.continuesWith("a,10 b,9 c,0")
+		}
+		p.command("migrate", "--rebuild", "all", "--from-input").succeeds()
+		p.continuesWith("a,10 b,9 c,0")
+	}
+}
+
+func TestRemediesForConfigurationWithAnUnclearOrderOfFiles(t *testing.T) {
+	t.Parallel()
+	for remedy, want := range map[string]string{
+		"paths = 'days', order = 'arrival'":                            "a,1",
+		"paths = 'days', order = 'name'":                               "a,28",
+		"paths = 'days/28-02-2026.csv', paths = 'days/01-03-2026.csv'": "a,1",
+	} {
+		p := newProject(t, "p.sql", `
+CREATE TABLE prices (k text PRIMARY KEY, n int) WITH (connector = 'file', paths = 'days', format = 'csv');
+CREATE MATERIALIZED VIEW totals AS SELECT k, sum(n) AS n FROM prices GROUP BY k;`)
+		p.write("days/28-02-2026.csv", "k,n\na,28\n")
+		p.write("days/01-03-2026.csv", "k,n\na,1\n")
+		p.check(os.Chtimes(p.path("days/28-02-2026.csv"), time.Time{}, time.Now().Add(-24*time.Hour)))
+		p.run().fails(batch.CodeConfiguration).says("28-02-2026.csv").says("order = 'arrival'").says("order = 'name'")
+		p.edit("paths = 'days'", remedy)
+		p.continuesWith(want)
 	}
 }
 
