@@ -80,9 +80,10 @@ type Rejections = notice.Rejections
 //	Future    int64            how many of them wait because of rows from the future, which a drain does not release
 //	Until     time.Time        the time at which the last one closes
 //	DrainsTo  time.Time        the watermark that a drain needs for them; zero if it would release none
-//	ByBatch   bool             Until is batch time, so DrainsTo and the next three fields are zero
+//	ByBatch   bool             Until is batch time, so DrainsTo and the next four fields are zero
 //	Watermark time.Time        zero if there is none yet
 //	HeldBy    batch.Partition  whose event time decides the watermark
+//	IdleAt    time.Time        if that partition has no event time, from when a further run continues without it
 //	Lateness  time.Duration    of that partition's source
 //	String()  string           all this in one line
 type OpenWindows = exec.OpenWindows

@@ -161,11 +161,16 @@ func Chain(before uint64, e *txstate.Entry) uint64 {
 type input struct {
 	d digest
 	n batch.Input
+
+	firstTimestamp int64
 }
 
 func newInput() input { return input{d: seedInput} }
 
 func (in *input) add(recs []batch.Record) {
+	if in.n.Records == 0 && len(recs) > 0 {
+		in.firstTimestamp = recs[0].Timestamp
+	}
 	d, n := in.d, in.n.Bytes
 	for i := range recs {
 		r := &recs[i]

@@ -294,6 +294,7 @@ func (s *Stages) feedTask(ctx context.Context, w *sourceWorker, r batch.Range) (
 	}
 	t = w.frame.finish(r.Partition)
 	t.Input = in.result()
+	t.FirstTimestamp = in.firstTimestamp
 	t.UnknownSchemas = tc.Lookups.Unknown()
 	return t, nil
 }

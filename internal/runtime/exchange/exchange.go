@@ -23,6 +23,8 @@ type TaskOutput struct {
 	Partition batch.Partition
 	// Input counts and digests the records that a source task read.
 	Input batch.Input
+	// FirstTimestamp is batch.Record.Timestamp of the first of them, or 0.
+	FirstTimestamp int64
 	// UnknownSchemas is as in txstate.RangeEntry.
 	UnknownSchemas string
 	// EventTime is the largest event time seen in the source partition so far, or txstate.NoTime.

@@ -31,6 +31,7 @@ func sample(t testing.TB, task int) *exchange.TaskOutput {
 	headers := []batch.Header{{Key: "null"}, {Key: "empty", Value: []byte{}}}
 	return &exchange.TaskOutput{
 		Task: task, Partition: p, Input: batch.Input{Records: 4, Bytes: 40, Digest: 1 << 63}, EventTime: -5, ShowsTime: true, Filtered: 2,
+		FirstTimestamp: 7,
 		UnknownSchemas: "IDs",
 		Keys:           []byte("samples"),
 		Rows:           plan.RowCounts{Emitted: 6, Sent: []plan.SentRows{{To: 1, Rows: 5, Retractions: 3}}},

@@ -10,7 +10,7 @@ import (
 )
 
 // wireVersion is the first byte of an encoded TaskOutput. The encoding is never stored.
-const wireVersion = 6
+const wireVersion = 7
 
 // Wire is an Exchange that encodes and decodes every output. Determinism tests use it to show in one process that no
 // result depends on memory shared between stages, which the workers of a cluster do not have.
@@ -45,6 +45,7 @@ func Append(b []byte, out *TaskOutput) []byte {
 	b = enc.AppendBool(b, out.ShowsTime)
 	b = enc.AppendVarint(b, out.Filtered)
 	b = appendRowCounts(b, out.Rows)
+	b = enc.AppendVarint(b, out.FirstTimestamp)
 	b = enc.AppendString(b, out.UnknownSchemas)
 	b = enc.AppendNullable(b, out.Keys)
 	b = enc.AppendList(b, out.Deltas, appendDeltas)
@@ -79,6 +80,7 @@ func Read(r *enc.Reader, shards int) *TaskOutput {
 		Filtered:  r.Varint(),
 		Rows:      readRowCounts(r),
 	}
+	out.FirstTimestamp = r.Varint()
 	out.UnknownSchemas = r.String()
 	out.Keys = r.Nullable()
 	out.Deltas = enc.ReadList(r, func(r *enc.Reader) plan.DeltasFor { return readDeltas(r, shards) })

@@ -28,6 +28,7 @@ type OpenWindows struct {
 	ByBatch   bool
 	Watermark time.Time
 	HeldBy    batch.Partition
+	IdleAt    time.Time
 	Lateness  time.Duration
 }
 
@@ -77,6 +78,8 @@ func (x *Executor) StillOpen(ctx context.Context) ([]OpenWindows, error) {
 		}
 		idle = watermark.Idleness{Idle: e.Idle, Active: e.Active}
 	}
+	positions := x.Point().Positions
+	allIdle := head.Times.AllIdle(x.plan)
 	all := make([]OpenWindows, len(states))
 	for i, s := range states {
 		o := &all[i]
@@ -98,6 +101,9 @@ func (x *Executor) StillOpen(ctx context.Context) ([]OpenWindows, error) {
 			if src.Time != nil {
 				o.Lateness = src.Time.Lateness
 			}
+			if head.Times.PartTime(o.HeldBy) == txstate.NoTime && allIdle.Marks[s.TimeSources[k]] > mark {
+				o.IdleAt = ask(x.line, func(m *timing.Machine) time.Time { return m.UnusedAt(src.ID, positions) })
+			}
 		}
 	}
 	return all, nil
@@ -115,6 +121,10 @@ func (o OpenWindows) String() string {
 		return text + " of batch time, which only a later run reaches"
 	case o.HeldBy.Topic == "":
 		return text + "; there is no watermark, because source " + o.HeldBy.Source + " has no partition"
+	case !o.IdleAt.IsZero():
+		return fmt.Sprintf("%s; %s has shown no event time, and holds the watermark back until it is idle: "+
+			"a run after %s closes those that the other partitions have passed",
+			text, o.HeldBy, o.IdleAt.Add(time.Second-1).UTC().Format(time.RFC3339))
 	case o.Watermark.IsZero():
 		return fmt.Sprintf("%s; there is no watermark, because %s has shown no event time", text, o.HeldBy)
 	}

@@ -189,7 +189,8 @@ func (p *planner) reached(ends map[batch.Partition]int64) bool {
 	}
 	if _, through := p.line.committedThrough(ends); through {
 		v, _ := p.view()
-		p.notify(timing.EndsCommitted{Now: p.cfg.Now(), View: &v})
+		v.Sources = p.observeSources()
+		p.notify(timing.EndsCommitted{Ends: ends, Now: p.cfg.Now(), View: &v})
 	} else {
 		p.notify(timing.EndsPending{Now: p.cfg.Now()})
 	}

@@ -2,6 +2,7 @@ package exec
 
 import (
 	"slices"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
@@ -150,7 +151,11 @@ func committedEvent(program *compute.Program, res *compute.Result) timing.Commit
 	}
 	ev.Reads = make([]timing.Read, len(res.Job.Ranges))
 	for i, r := range res.Job.Ranges {
-		ev.Reads[i] = timing.Read{ShowsTime: res.Tasks[i].ShowsTime, IsLate: res.Late[r.Partition]}
+		t := &res.Tasks[i]
+		ev.Reads[i] = timing.Read{HasRecords: t.Input.Records > 0, ShowsTime: t.ShowsTime, IsLate: res.Late[r.Partition]}
+		if t.FirstTimestamp > 0 {
+			ev.Reads[i].First = time.UnixMilli(t.FirstTimestamp)
+		}
 	}
 	return ev
 }

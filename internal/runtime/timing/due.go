@@ -17,7 +17,7 @@ import (
 // AtOnce is a due time that has always passed.
 var AtOnce = time.UnixMilli(1)
 
-// Earliest returns the earlier of two due times. The zero time means that nothing is due.
+// Earliest returns the earlier of two times, of which the zero time stands for none.
 func Earliest(a, b time.Time) time.Time {
 	if a.IsZero() || !b.IsZero() && b.Before(a) {
 		return b

@@ -69,7 +69,7 @@ func (m *Machine) approachEnd(ev EndsCommitted) (replan bool) {
 	case e.phase == Reading && m.cfg.Drains:
 		e.phase = Draining
 		return true
-	case e.phase == Reading && m.cfg.Bounded && e.missedIdleness && ev.View.Waits.Exist():
+	case e.phase == Reading && m.cfg.Bounded && m.needsSettling(ev):
 		e.phase = Settling
 		e.goal.Times = nil
 		return true
@@ -77,6 +77,11 @@ func (m *Machine) approachEnd(ev EndsCommitted) (replan bool) {
 		e.goal = Goal{Times: ev.View.Times, Time: ev.Now.Truncate(time.Millisecond)}
 	}
 	return false
+}
+
+// needsSettling reports whether partitions are idle that the batches so far could not know of.
+func (m *Machine) needsSettling(ev EndsCommitted) bool {
+	return m.findUnused(ev) || m.end.missedIdleness && ev.View.Waits.Exist()
 }
 
 func (e *ending) noteStart(txid batch.Txid) {

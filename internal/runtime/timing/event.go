@@ -81,8 +81,10 @@ type Committed struct {
 
 // Read is what a batch has found in one range.
 type Read struct {
-	ShowsTime bool // see plan.TaskContext.ShowsTime
-	IsLate    bool // some of its records were rejected as late
+	HasRecords bool
+	First      time.Time // the timestamp of its first record, or zero if that has none
+	ShowsTime  bool      // see plan.TaskContext.ShowsTime
+	IsLate     bool      // some of its records were rejected as late
 }
 
 // EndsPending says that a bounded run has not committed its end offsets yet.
@@ -92,6 +94,7 @@ type EndsPending struct{ Now time.Time }
 //
 // It decides Replan.
 type EndsCommitted struct {
+	Ends map[batch.Partition]int64
 	Now  time.Time
 	View *View
 }

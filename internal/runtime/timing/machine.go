@@ -55,15 +55,20 @@ type source struct {
 	spell      idleSpell
 	clock      *catchup.Clock // nil unless isAwaited, and before Opened
 	raisedAt   time.Time      // see watermark.Progress.Raised
+
+	firstRecord     time.Time                // the earliest Read.First of this run
+	lacksTimestamps bool                     // a range of this run has had records, but no Read.First
+	unused          map[batch.Partition]bool // see findUnused
 }
 
 // partition is what the machine remembers of a partition.
 type partition struct {
-	committed int64 // the offset after the committed ranges
-	next      int64 // the offset after the ranges in flight
-	count     idleCount
-	load      load
-	activity  activity
+	committed  int64 // the offset after the committed ranges
+	next       int64 // the offset after the ranges in flight
+	hadRecords bool  // in this run
+	count      idleCount
+	load       load
+	activity   activity
 }
 
 // New returns a machine whose first event must be Restored.
@@ -71,7 +76,7 @@ func New(cfg Config) *Machine {
 	m := &Machine{cfg: cfg, byName: map[string]*source{}}
 	awaited := Awaited(cfg.Plan)
 	for i, src := range cfg.Plan.Sources {
-		s := &source{Source: src, index: i, isAwaited: slices.Contains(awaited, i)}
+		s := &source{Source: src, index: i, isAwaited: slices.Contains(awaited, i), unused: map[batch.Partition]bool{}}
 		if src.Time == nil && !s.isAwaited {
 			continue
 		}
@@ -188,7 +193,8 @@ func (m *Machine) archive(parts []batch.Partition) {
 
 func (m *Machine) launch(b *batch.Batch) {
 	for _, r := range b.Ranges {
-		if _, p := m.find(r.Partition); p != nil {
+		if s, p := m.find(r.Partition); p != nil {
+			delete(s.unused, r.Partition)
 			p.next = r.End
 			p.count.assumeTime(b.Time)
 		}
@@ -211,12 +217,17 @@ func (m *Machine) commit(ev Committed) {
 			continue
 		}
 		p.committed = r.End
-		switch {
-		case s.Time == nil:
-		case ev.Reads[i].ShowsTime:
+		if s.Time == nil {
+			continue
+		}
+		read := ev.Reads[i]
+		p.hadRecords = p.hadRecords || read.HasRecords
+		s.firstRecord = Earliest(s.firstRecord, read.First)
+		s.lacksTimestamps = s.lacksTimestamps || read.HasRecords && read.First.IsZero()
+		if read.ShowsTime {
 			p.count.confirmTime(b.Time)
-			p.activity.noteArrival(b.Time, ev.Reads[i])
-		default:
+			p.activity.noteArrival(b.Time, read)
+		} else {
 			p.count.retractTime(b.Time, p.next > r.End)
 			m.end.missedIdleness = m.end.missedIdleness || p.count.timelessFor() >= s.timeout
 		}

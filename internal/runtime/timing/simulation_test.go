@@ -24,6 +24,7 @@ func TestSimulation(t *testing.T) {
 	t.Log(seen)
 	for _, situation := range []string{
 		"idle", "idle with tombstones", "advance", "held watermark", "step", "held clock", "due by idleness", "drain", "settled",
+		"unused",
 	} {
 		if seen[situation] == 0 {
 			t.Errorf("no seed has reached the situation %q", situation)
@@ -154,6 +155,38 @@ func (w *world) finishBounded() {
 	if w.m.State().Phase == timing.Settled {
 		w.seen["settled"]++
 	}
+	for source, mark := range w.times.Marks {
+		lowest := int64(timing.Never)
+		for _, p := range w.parts {
+			if p.source == source && w.isUnused(p) {
+				w.seen["unused"]++
+			} else if p.source == source {
+				lowest = min(lowest, w.times.PartTime(p.Partition))
+			}
+		}
+		if lowest != txstate.NoTime && lowest != timing.Never && !w.cfg.Drains {
+			lateness := int64(w.cfg.Plan.Sources[source].Time.Lateness)
+			w.require(mark >= lowest-lateness, "7: an empty partition holds back source %d", source)
+		}
+	}
+}
+
+// isUnused reports whether a bounded run is at its end, and a partition has stayed empty in a source that is not new.
+func (w *world) isUnused(p *partition) bool {
+	first := w.firstRead[p.source]
+	return w.isAtEnd && p.end() == 0 && !first.IsZero() && w.now.Sub(first) >= idleTimeout
+}
+
+// mayBeUnused is isUnused, but also accepts old event times from a source with files, whose records have no timestamps.
+func (w *world) mayBeUnused(p *partition) bool {
+	hasFile, isOld := false, false
+	for _, q := range w.parts {
+		for _, r := range q.records[:q.saved.Next] {
+			hasFile = hasFile || q.source == p.source && r.timestamp.IsZero()
+			isOld = isOld || q.source == p.source && r.eventTime != txstate.NoTime && r.eventTime <= w.now.Add(-idleTimeout).UnixNano()
+		}
+	}
+	return w.isUnused(p) || w.isAtEnd && hasFile && isOld
 }
 
 func (w *world) require(holds bool, format string, args ...any) {
@@ -180,6 +213,9 @@ func (w *world) checkIdle(b *batch.Batch) {
 			w.require(b.Time.Sub(p.shownAt) >= idleTimeout, "1: %s is idle, but showed a time at %s", p.Partition, p.shownAt)
 			isWatched := w.cfg.Bounded || b.Time.Sub(p.disturbedAt) >= idleTimeout
 			w.require(isWatched, "1: %s is idle, but was not watched until %s", p.Partition, p.disturbedAt)
+			if p.end() == 0 && !w.mayBeUnused(p) {
+				w.require(b.Time.Sub(p.addedAt) >= idleTimeout, "1: %s is idle, but new", p.Partition)
+			}
 			w.seen["idle"]++
 			if next > p.next {
 				w.seen["idle with tombstones"]++

@@ -29,6 +29,7 @@ const (
 
 type record struct {
 	eventTime int64 // txstate.NoTime for a tombstone
+	timestamp time.Time
 }
 
 type partition struct {
@@ -43,6 +44,7 @@ type partition struct {
 	next  int64
 
 	// The invariants rely on these, which the machine does not see.
+	addedAt     time.Time
 	shownAt     time.Time // the timestamp of the last committed batch with an event time from it
 	disturbedAt time.Time // the last start, freeze or outage
 	touchedAt   time.Time // the timestamp of the last batch with a range of it, or of the first one after a disturbance
@@ -67,8 +69,10 @@ type world struct {
 	ends    map[batch.Partition]int64 // the answer to QueryEnds
 	// awaited has the ends that the first source had at the start, until they have committed.
 	awaited      map[batch.Partition]int64
-	firstPlanned time.Time // in this run
-	wasFrozen    bool      // since the last examination
+	firstPlanned time.Time         // in this run
+	wasFrozen    bool              // since the last examination
+	firstRead    map[int]time.Time // by source: the earliest timestamp that a range of this run has begun with
+	isAtEnd      bool              // the bounded run has committed its end offsets
 
 	trace []string       // all decisions
 	seen  map[string]int // how often each situation has occurred
@@ -118,6 +122,7 @@ func (w *world) start() {
 	w.ends = nil
 	w.firstPlanned = time.Time{}
 	w.wasFrozen = false
+	w.firstRead = map[int]time.Time{}
 	w.step(timing.Restored{Clock: w.clock})
 	for _, p := range w.parts {
 		p.next = p.saved.Next
@@ -143,6 +148,7 @@ func (w *world) addPartition(source int) {
 		}
 		p.foundEnd = p.end()
 	}
+	p.addedAt = w.now
 	p.disturb(w.now)
 	w.parts = append(w.parts, p)
 	slices.SortFunc(w.parts, func(a, b *partition) int { return a.Compare(b.Partition) })
@@ -150,7 +156,7 @@ func (w *world) addPartition(source int) {
 }
 
 func (w *world) produce(p *partition, eventTime int64) {
-	p.records = append(p.records, record{eventTime: eventTime})
+	p.records = append(p.records, record{eventTime: eventTime, timestamp: w.now})
 }
 
 func (p *partition) end() int64 { return int64(len(p.records)) }
@@ -338,12 +344,13 @@ func (w *world) commit() {
 			}
 		}
 		p.saved.Next = r.End
+		w.firstRead[p.source] = timing.Earliest(w.firstRead[p.source], p.records[r.Start].timestamp)
 		if latest != txstate.NoTime {
 			p.saved.MovedAt = b.Time
 			p.shownAt = b.Time
 		}
 		highest = append(highest, latest)
-		ev.Reads = append(ev.Reads, timing.Read{ShowsTime: latest != txstate.NoTime})
+		ev.Reads = append(ev.Reads, timing.Read{HasRecords: true, First: p.records[r.Start].timestamp, ShowsTime: latest != txstate.NoTime})
 	}
 	ev.After = w.times.Next(w.cfg.Plan, b, highest)
 	w.checkHeld(b, ev.After)
@@ -356,7 +363,8 @@ func (w *world) commit() {
 // hasEnded reports whether a bounded run may stop.
 func (w *world) hasEnded(ends map[batch.Partition]int64) bool {
 	if w.hasCommitted(ends) {
-		w.step(timing.EndsCommitted{Now: w.now, View: w.view()})
+		w.isAtEnd = true
+		w.step(timing.EndsCommitted{Ends: ends, Now: w.now, View: w.view()})
 	} else {
 		w.step(timing.EndsPending{Now: w.now})
 	}
