@@ -143,7 +143,7 @@ type TaskContext struct {
 	// Plan.Sinks[i], in order, and rejects a refused one as a bad record instead of adding it to Sinks[i].
 	Refused func(i int, r *sink.Record) (cause string, refused bool)
 
-	// EventTime is the latest event time in the partition, in nanoseconds. The task raises it.
+	// EventTime is the latest event time in the task's range, in nanoseconds. The task raises it.
 	EventTime int64
 	// ShowsTime says that a record has had an event time that counts for the watermark, or was a row of a snapshot. A
 	// partition without such records becomes idle.

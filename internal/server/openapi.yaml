@@ -1262,7 +1262,8 @@ components:
             backlog: it has unprocessed records. open_transaction: one hides its next records. same_time: it is busy, but
             its event times do not advance. no_event_times: it delivers only future rows, bad records or tombstones.
             quiet_partition: it is quiet, but not idle yet. silent_side: a join waits for the source.
-            future_rows: all that waits is ahead of the clock. quiet_source: all partitions are quiet.
+            future_rows: all that waits is ahead of the clock, or a record has raised the watermark beyond it.
+            quiet_source: all partitions are quiet.
           enum: [paused, unreadable, no_partition, old_records, backlog, open_transaction, same_time, no_event_times,
                  quiet_partition, silent_side, future_rows, quiet_source]
         partition: {$ref: "#/components/schemas/Partition"}

@@ -34,7 +34,9 @@ func TestCauseBeforeABatchHasRecordedIdleness(t *testing.T) {
 			times := watermark.New(p)
 			times.Take(p, []txstate.Watermark{{Source: "in", Time: nine}})
 			times.Parts = times.Parts.With(map[batch.Partition]int64{slow: nine, fast: noon})
-			sources := times.Overview(p, watermark.Idleness{Idle: c.idle}, nil).Sources
+			progress := watermark.Progress{Plan: p, Times: times, Idle: watermark.Idleness{Idle: c.idle}, Raised: make([]time.Time, 1)}
+			progress.Readings = make([][]watermark.Reading, 1)
+			sources := progress.Overview(nil).Sources
 
 			w := Wait{Due: time.Unix(0, int64(c.due))}
 			w.findCause(p, &plan.State{TimeSources: []int{0}}, sources)

@@ -55,7 +55,7 @@ func (s *Stages) SourceStage(ctx context.Context, j *Job, before *watermark.Time
 	}
 	seen := make([]int64, len(tasks))
 	for i, t := range tasks {
-		seen[i] = t.EventTime
+		seen[i] = max(t.EventTime, before.PartTime(j.Ranges[i].Partition))
 	}
 	return SourceOutput{tasks, s.withCutoffs(before, s.TimesAfter(j, before, seen))}, nil
 }
@@ -233,10 +233,7 @@ func (s *Stages) beginSourceTask(w *sourceWorker, from *pools, j *Job, r batch.R
 	if src.Partitioned {
 		tc.PartitionColumns = hive.ColumnsOf(r.Topic)
 	}
-	if src.Time != nil {
-		tc.Time = src.Time
-		tc.EventTime = before.PartTime(r.Partition)
-	}
+	tc.Time = src.Time
 	return tc
 }
 

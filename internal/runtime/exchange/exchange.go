@@ -27,7 +27,7 @@ type TaskOutput struct {
 	FirstTimestamp int64
 	// UnknownSchemas is as in txstate.RangeEntry.
 	UnknownSchemas string
-	// EventTime is the largest event time seen in the source partition so far, or txstate.NoTime.
+	// EventTime is the largest event time in a source task's range, or txstate.NoTime.
 	EventTime int64
 	// ShowsTime is as in plan.TaskContext.
 	ShowsTime bool

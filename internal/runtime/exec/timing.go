@@ -152,7 +152,9 @@ func committedEvent(program *compute.Program, res *compute.Result) timing.Commit
 	ev.Reads = make([]timing.Read, len(res.Job.Ranges))
 	for i, r := range res.Job.Ranges {
 		t := &res.Tasks[i]
-		ev.Reads[i] = timing.Read{HasRecords: t.Input.Records > 0, ShowsTime: t.ShowsTime, IsLate: res.Late[r.Partition]}
+		ev.Reads[i] = timing.Read{
+			HasRecords: t.Input.Records > 0, ShowsTime: t.ShowsTime, Latest: t.EventTime, IsLate: res.Late[r.Partition],
+		}
 		if t.FirstTimestamp > 0 {
 			ev.Reads[i].First = time.UnixMilli(t.FirstTimestamp)
 		}

@@ -84,6 +84,7 @@ type Read struct {
 	HasRecords bool
 	First      time.Time // the timestamp of its first record, or zero if that has none
 	ShowsTime  bool      // see plan.TaskContext.ShowsTime
+	Latest     int64     // its largest event time, or txstate.NoTime
 	IsLate     bool      // some of its records were rejected as late
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
+	"github.com/tridentd/tridentd/txstate"
 )
 
 // This file collects the evidence from which watermark.Progress explains a stall. No result depends on it.
@@ -66,6 +67,9 @@ func (s *source) reading(st *emitter.Status) watermark.Reading {
 	r.InTransaction = p.isProcessed(st) && st.LogEnd > st.End
 	r.ArrivedAt = a.arrivedAt
 	r.TimelessAt = p.count.timelessAt
+	if a.last.ShowsTime && a.last.Latest != txstate.NoTime {
+		r.Latest = time.Unix(0, a.last.Latest)
+	}
 	r.IsLate = a.last.IsLate
 	r.IsLive = !r.HasBacklog && a.arrivedAt.After(a.backlog.caughtUp)
 	return r

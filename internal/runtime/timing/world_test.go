@@ -350,7 +350,9 @@ func (w *world) commit() {
 			p.shownAt = b.Time
 		}
 		highest = append(highest, latest)
-		ev.Reads = append(ev.Reads, timing.Read{HasRecords: true, First: p.records[r.Start].timestamp, ShowsTime: latest != txstate.NoTime})
+		ev.Reads = append(ev.Reads, timing.Read{
+			HasRecords: true, First: p.records[r.Start].timestamp, ShowsTime: latest != txstate.NoTime, Latest: latest,
+		})
 	}
 	ev.After = w.times.Next(w.cfg.Plan, b, highest)
 	w.checkHeld(b, ev.After)

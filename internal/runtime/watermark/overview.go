@@ -5,16 +5,8 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
-	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
-)
-
-// A partition is reported for holding the others back if it does so by more than skewFactor times the lateness, plus
-// skewMargin. The margin keeps a short lateness from turning every hiccup of a producer into a notice.
-const (
-	skewFactor = 2
-	skewMargin = time.Minute
 )
 
 // SourceTime is the progress of a source in event time. engine.SourceTime documents its fields.
@@ -67,19 +59,21 @@ func Restore(p *plan.Plan, positions []txstate.SavedPosition, last *txstate.Entr
 
 // StoredOverview returns the overview of what Restore returns. The idle partitions are those of the last batch.
 func StoredOverview(p *plan.Plan, positions []txstate.SavedPosition, last *txstate.Entry) *Overview {
-	var idle Idleness
+	stored := Progress{Plan: p, Times: Restore(p, positions, last)}
 	if last != nil {
-		idle = Idleness{Idle: last.Idle, Active: last.Active}
+		stored.Idle = Idleness{Idle: last.Idle, Active: last.Active}
+		stored.Now = last.Time
 	}
-	return Restore(p, positions, last).Overview(p, idle, nil)
+	return stored.describe(nil)
 }
 
-// Overview describes t, given the idle partitions. waits may be nil. Without them, a partition that has had no record
-// gets no notice.
-func (t *Times) Overview(p *plan.Plan, idle Idleness, waits []Wait) *Overview {
+// describe returns the overview without stalls. waits may be nil. Without them, a partition that has had no record gets
+// no notice.
+func (p *Progress) describe(waits []Wait) *Overview {
+	t, idle := p.Times, p.Idle
 	o := &Overview{times: t, idle: idle}
-	next := t.afterEmptyBatch(p, idle.lowestActive(t.Parts))
-	for i, src := range p.Sources {
+	next := t.afterEmptyBatch(p.Plan, idle.lowestActive(t.Parts))
+	for i, src := range p.Plan.Sources {
 		if src.Time == nil {
 			continue
 		}
@@ -88,7 +82,7 @@ func (t *Times) Overview(p *plan.Plan, idle Idleness, waits []Wait) *Overview {
 		if s.HeldBy.Topic != "" {
 			s.Idle = idle.IsIdle(s.HeldBy) // an idle partition is the holder only if all are idle
 			if !s.Idle {
-				s.HeldBack, s.Notice = t.skew(p, i, s.HeldBy, idle, waits)
+				s.HeldBack, s.Notice = p.skew(i, s.HeldBy, waits)
 			}
 		}
 		o.Sources = append(o.Sources, s)
@@ -103,86 +97,6 @@ func (o *Overview) Of(q batch.Partition) *PartitionTime {
 		return nil
 	}
 	return &PartitionTime{Latest: timeOf(o.times.PartTime(q)), Idle: o.idle.IsIdle(q), HoldsWatermark: o.Sources[i].HeldBy == q}
-}
-
-// skew returns how much further a source's watermark would be if its partitions had reached the latest of those that they
-// are combined with. That is 0 if the holder has no time yet. The notice is empty unless the holder is worth reporting.
-func (t *Times) skew(p *plan.Plan, source int, holder batch.Partition, idle Idleness, waits []Wait) (_ time.Duration, notice string) {
-	ahead, isUsed := t.latestWith(p, source)
-	if ahead == txstate.NoTime {
-		return 0, ""
-	}
-	rule := p.Sources[source].Time
-	name := p.NamePartition(holder)
-	at := t.PartTime(holder)
-	if at == txstate.NoTime {
-		wouldBeDue := func(w Wait) bool { return slices.Contains(w.Sources, source) && w.Until <= ahead-int64(rule.Lateness) }
-		if !slices.ContainsFunc(waits, wouldBeDue) {
-			return 0, ""
-		}
-		return 0, p.Speller().Sprintf("%s holds the watermark back: it has had no record yet, while other partitions have "+
-			"reached %s", name, ShortTime(timeOf(ahead)))
-	}
-	reached := timeOf(at)
-	remark := "The lateness is " + plan.Duration(rule.Lateness)
-	if mark := t.Marks[source]; mark != txstate.NoTime && timeOf(mark).Add(rule.Lateness).After(reached) {
-		reached = timeOf(mark).Add(rule.Lateness) // as when the holder has been idle
-		remark = "The watermark is already " + ShortTime(timeOf(mark)) + ", so earlier rows are late"
-	}
-	behind := max(timeOf(ahead).Sub(reached), 0)
-	if !isUsed || (behind-skewMargin)/skewFactor <= rule.Lateness {
-		return behind, ""
-	}
-	remark += t.othersBehind(p, holder, idle, ahead, behind)
-	return behind, p.Speller().Sprintf("%s holds the watermark back by %s: its event time is %s, while other partitions have "+
-		"reached %s. %s", name, plan.Duration(behind.Round(time.Second)), ShortTime(timeOf(at)),
-		ShortTime(timeOf(ahead)), remark)
-}
-
-// othersBehind returns a sentence that continues a notice if further partitions of the holder's source are at least half
-// as far behind, and otherwise "". The fault may then lie with the partition that has reached the time ahead.
-func (t *Times) othersBehind(p *plan.Plan, holder batch.Partition, idle Idleness, ahead int64, behind time.Duration) string {
-	var count int64
-	var leaders []batch.Partition
-	for q, at := range t.Parts.all() {
-		isOther := q.Source == holder.Source && q != holder && !idle.IsIdle(q)
-		switch {
-		case at == ahead:
-			leaders = append(leaders, q)
-		case isOther && timeOf(ahead).Sub(timeOf(at)) >= behind/2:
-			count++
-		}
-	}
-	if count == 0 {
-		return ""
-	}
-	text := ". " + phrase.Count(count, "more partition is", "more partitions are") + " far behind"
-	if len(leaders) > 0 { // a deleted file may have had the time
-		text += ", so also check the event times of the latest, " + p.NamePartition(slices.MinFunc(leaders, batch.Partition.Compare))
-	}
-	return text
-}
-
-// latestWith returns the latest event time of a source and of those that share a state with it. isUsed reports whether
-// the source's watermark is the clock of any state.
-func (t *Times) latestWith(p *plan.Plan, source int) (latest int64, isUsed bool) {
-	latest, _ = t.Parts.Highest(p.Sources[source].ID)
-	for _, e := range p.Exchanges {
-		st := e.OwnState()
-		if st == nil || st.Clock != plan.ClockEvent || !slices.Contains(st.TimeSources, source) {
-			continue
-		}
-		isUsed = true
-		peers := peersIn(st)
-		if !slices.Contains(peers, source) { // a table that seldom changes is always behind its readers
-			continue
-		}
-		for _, peer := range peers {
-			at, _ := t.Parts.Highest(p.Sources[peer].ID)
-			latest = max(latest, at)
-		}
-	}
-	return latest, isUsed
 }
 
 // ShortTime formats an event time for a message, in whole milliseconds.

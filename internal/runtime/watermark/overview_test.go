@@ -57,7 +57,7 @@ func TestOverviewReportsAPartitionThatIsFarBehind(t *testing.T) {
 				part(0): int64(noon), part(1): int64(c.second), {Source: "b", Topic: "u"}: int64(c.peer),
 			})
 
-			o := times.Overview(p, Idleness{Idle: c.idle}, c.waits)
+			o := (&Progress{Plan: p, Times: times, Idle: Idleness{Idle: c.idle}}).describe(c.waits)
 			s := o.Sources[0]
 			if s.HeldBy != part(c.holder) || s.HeldBack != c.heldBack || s.Idle != (len(c.idle) == 2) {
 				t.Errorf("got %+v, want partition %d and %s", s, c.holder, c.heldBack)
@@ -90,7 +90,7 @@ func TestOverviewNamesAPartitionThatIsAloneAhead(t *testing.T) {
 		part(0): nine, part(1): nine, part(2): noon, part(3): nine, part(4): nine, part(5): noon - int64(5*time.Minute),
 	})
 
-	notice := times.Overview(p, Idleness{Idle: []batch.Partition{part(4)}}, nil).Sources[0].Notice
+	notice := (&Progress{Plan: p, Times: times, Idle: Idleness{Idle: []batch.Partition{part(4)}}}).describe(nil).Sources[0].Notice
 	const want = ". 2 more partitions are far behind, so also check the event times of the latest, a/t-2"
 	if !strings.HasSuffix(notice, want) {
 		t.Errorf("the notice is %q, want it to end with %q", notice, want)

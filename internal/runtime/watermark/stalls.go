@@ -1,6 +1,7 @@
 package watermark
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -69,6 +70,8 @@ type Reading struct {
 	InTransaction bool
 	// ArrivedAt is the timestamp of the run's last batch that has found an event time in it, or zero.
 	ArrivedAt time.Time
+	// Latest is the largest event time that this batch has found in it, or zero. Earlier batches may have found larger ones.
+	Latest time.Time
 	// TimelessAt is the timestamp of a later batch that has read only records whose event times do not count, or zero.
 	TimelessAt time.Time
 	// IsLate says that the batch of ArrivedAt has rejected some of its records as late.
@@ -96,7 +99,7 @@ type Progress struct {
 
 // Overview describes the event times, with the stall of each source that has one.
 func (p *Progress) Overview(waits []Wait) *Overview {
-	o := p.Times.Overview(p.Plan, p.Idle, waits)
+	o := p.describe(waits)
 	timed := p.Times.timedSources(p.Plan)
 	sources := make([]suspect, len(p.Plan.Sources))
 	for i := range o.Sources {
@@ -224,6 +227,9 @@ func (p *Progress) find(s *suspect) *finding {
 	isBusy := !s.Idle && p.Now.Sub(holder.ArrivedAt) < busyFor
 	name := p.Plan.NamePartition(s.HeldBy)
 	isFrozen := isBusy && holder.ArrivedAt.After(p.Raised[s.index])
+	if isFrozen && p.isOvertaken(s, holder) {
+		return p.recordAhead(s)
+	}
 	if isFrozen && holder.IsLate {
 		return oldRecords(s.HeldBy, phrase.Of("%s delivers only old records, which are rejected as late", name))
 	}
@@ -239,8 +245,7 @@ func (p *Progress) find(s *suspect) *finding {
 			remedy: phrase.Plain("its producer must commit or abort it"),
 		}
 	case isBusy && holder.IsLive && s.isSkewed():
-		return oldRecords(s.HeldBy, phrase.Of("%s delivers records that are %s older than those of other partitions",
-			name, plan.Duration(s.HeldBack.Round(time.Second))))
+		return p.olderRecords(s, holder)
 	case isFrozen && holder.IsLive:
 		return &finding{
 			cause: SameTime, partition: s.HeldBy,
@@ -281,6 +286,47 @@ func oldRecords(holder batch.Partition, reason phrase.Phrase) *finding {
 	return &finding{
 		cause: OldRecords, partition: holder, isFault: true, reason: reason,
 		remedy: phrase.Plain("correct the event times that its producer writes, or let that producer catch up"),
+	}
+}
+
+// olderRecords says how far the holder's most recent records are behind. That can be much more than they hold the
+// watermark back, because neither the watermark nor a partition's time ever falls.
+func (p *Progress) olderRecords(s *suspect, holder Reading) *finding {
+	peers, _ := peersOf(p.Plan, s.index)
+	leader, ahead := p.leader(peers, s.HeldBy)
+	reason := phrase.Of("%s delivers no record as recent as those of %s", p.Plan.NamePartition(s.HeldBy), p.Plan.NamePartition(leader))
+	if recent := cmp.Or(holder.Latest, timeOf(p.Times.PartTime(s.HeldBy))); !recent.IsZero() {
+		reason = phrase.Of("%s delivers records that are %s older than those of %s", p.Plan.NamePartition(s.HeldBy),
+			plan.Duration(timeOf(ahead).Sub(recent).Round(time.Second)), p.Plan.NamePartition(leader))
+	}
+	return oldRecords(s.HeldBy, reason)
+}
+
+// isOvertaken reports whether the holder's records agree with the clock, while the watermark is further than any such
+// record could have raised it.
+func (p *Progress) isOvertaken(s *suspect, holder Reading) bool {
+	rule := p.Plan.Sources[s.index].Time
+	offBy := timeOf(rule.Clock(holder.ArrivedAt)).Sub(holder.Latest)
+	isOnTime := -skewMargin <= offBy && offBy-skewMargin <= rule.Lateness
+	return isOnTime && s.Watermark.Add(rule.Lateness).After(timeOf(rule.Clock(p.Now)))
+}
+
+// recordAhead blames the record that has raised a watermark beyond the clock. It names no partition as the holder.
+func (p *Progress) recordAhead(s *suspect) *finding {
+	peers, _ := peersOf(p.Plan, s.index)
+	var latest batch.Partition
+	for _, i := range peers {
+		id := p.Plan.Sources[i].ID
+		allIdle := Idleness{Active: []batch.Partition{{Source: id}}} // the holder is then the latest partition
+		if q := p.Times.Holder(id, allIdle); p.Times.PartTime(q) > p.Times.PartTime(latest) {
+			latest = q
+		}
+	}
+	return &finding{
+		cause: FutureRows, isFault: true,
+		reason: phrase.Of("a record of %s has raised it with the time %s, which is ahead of the clock",
+			p.Plan.NamePartition(latest), ShortTime(timeOf(p.Times.PartTime(latest)))),
+		remedy: phrase.Of("check the clock and time zone of that record's producer; to reject such records, set %s to 1m", futureOption),
 	}
 }
 
@@ -355,7 +401,10 @@ func (p *Progress) quietPartition(s *suspect) *finding {
 	}
 }
 
-var idleOption = phrase.Option("time.idle").InSQL("idle").InGo("engine.IdleAfter")
+var (
+	idleOption   = phrase.Option("time.idle").InSQL("idle").InGo("engine.IdleAfter")
+	futureOption = phrase.Option("time.future").InSQL("future").InGo("engine.FutureBound")
+)
 
 func (p *Progress) describeMark(source int) string {
 	if mark := p.Times.Marks[source]; mark != txstate.NoTime {

@@ -119,3 +119,65 @@ func TestEachStallHasOneCause(t *testing.T) {
 		})
 	}
 }
+
+func TestAStallBlamesTheRecordsThatAreWrong(t *testing.T) {
+	const lateness = 10 * time.Second
+	now := time.Date(2024, 5, 1, 12, 0, 0, 0, time.UTC)
+	part := func(n int32) batch.Partition { return batch.Partition{Source: "a", Topic: "t", Number: n} }
+	type times struct{ highest, recent time.Duration } // relative to now
+	for _, c := range []struct {
+		name          string
+		holder, other times
+		mark          time.Duration // plus the lateness
+		isLate        bool
+		want          string
+	}{
+		{name: "one record is ahead of the clock", other: times{30 * time.Minute, 30 * time.Minute}},
+		{
+			name: "one record was ahead in an old stream", mark: -9 * time.Hour,
+			holder: times{-9 * time.Hour, -9 * time.Hour}, other: times{-8 * time.Hour, -9 * time.Hour},
+		},
+		{
+			name: "it has raised the watermark", other: times{30 * time.Minute, 0}, mark: 30 * time.Minute, isLate: true,
+			want: "a record of a/t-1 has raised it with the time 2024-05-01T12:30:00Z",
+		},
+		{
+			name: "old records after correct ones", holder: times{-81 * time.Second, -3 * time.Hour}, mark: -81 * time.Second,
+			other: times{time.Second, time.Second}, want: "a/t-0 delivers records that are 3h older than those of a/t-1",
+		},
+		{
+			name: "one is behind and one ahead", holder: times{-3 * time.Hour, -3 * time.Hour}, mark: -3 * time.Hour,
+			other: times{30 * time.Minute, 30 * time.Minute}, want: "a/t-0 delivers records that are 3h older",
+		},
+		{
+			name: "all times are meant to be ahead", holder: times{24 * time.Hour, 24 * time.Hour}, mark: 24 * time.Hour,
+			other: times{26 * time.Hour, 26 * time.Hour}, want: "a/t-0 delivers records that are 2h older",
+		},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			p := Progress{Plan: new(plan.Plan), Now: now, Raised: []time.Time{now}}
+			if c.isLate {
+				p.Raised[0] = now.Add(-time.Minute)
+			}
+			p.Readings = [][]Reading{{
+				{Partition: part(0), ArrivedAt: now, Latest: now.Add(c.holder.recent), IsLive: true, IsLate: c.isLate},
+				{Partition: part(1), ArrivedAt: now, Latest: now.Add(c.other.recent), IsLive: true},
+			}}
+			p.Plan.Sources = []*plan.Source{{ID: "a", Time: &plan.EventTime{Lateness: lateness}}}
+			p.Plan.Exchanges = []*plan.Exchange{{Kind: &plan.Fold{State: &plan.State{TimeSources: []int{0}}}}}
+			p.Times = New(p.Plan)
+			p.Times.Marks[0] = now.Add(c.mark - lateness).UnixNano()
+			p.Times.Parts = p.Times.Parts.With(map[batch.Partition]int64{
+				part(0): now.Add(c.holder.highest).UnixNano(), part(1): now.Add(c.other.highest).UnixNano(),
+			})
+
+			s := p.Overview([]Wait{{Name: "hourly", Sources: []int{0}, Until: now.Add(c.mark + time.Hour).UnixNano()}}).Sources[0]
+			if c.want == "" && (s.Stall != nil || s.Notice != "") {
+				t.Errorf("got %q and %+v", s.Notice, s.Stall)
+			}
+			if c.want != "" && (s.Stall == nil || !s.Stall.NeedsAttention || !strings.Contains(s.Stall.Message, c.want)) {
+				t.Errorf("got %+v, want %q", s.Stall, c.want)
+			}
+		})
+	}
+}
