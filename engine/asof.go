@@ -68,8 +68,8 @@ func keepHistory(t *tableDef, keep time.Duration) {
 //
 // Each value waits in a state called name until the table's watermark has passed its time, so the result does not
 // depend on which stream arrives first. Values keep their event times, but not their order. An idle table (see
-// [IdleAfter]) follows the stream's watermark. A value is rejected as late if its time is before the watermark of both
-// streams, or before the start of the history. The type of the values must have only exported fields.
+// [IdleAfter]) follows the stream's watermark. A value is rejected as late if its time is before the start of the
+// history, which an [AllowedLateness] downstream extends. The type of the values must have only exported fields.
 func LookupAsOf[T any, K comparable, V, R any](
 	s Stream[T], t Table[K, V], name string, key func(T) K, f func(v T, row *V) R,
 ) Stream[R] {
@@ -102,8 +102,10 @@ func LookupAsOf[T any, K comparable, V, R any](
 
 	out := outputOf[R](o)
 	out.timed = true
+	out.trail.lateRows = lookupRule(table)
 	out.n.nullKeys = separateNulls[K](o.e, plan.HasNull)
 	stageOf(o.e, out, func(t *operatorTask, key, b []byte) error {
+		b, isBehind := asof.CutBehind(b)
 		at, b, err := value.DecodeBinary(b)
 		if err != nil {
 			return err
@@ -117,7 +119,7 @@ func LookupAsOf[T any, K comparable, V, R any](
 			return err
 		}
 		var r R
-		carried.mayBeLate = false // it was on time when it began to wait
+		carried.mayBeLate = isBehind
 		t.rc.from, t.rc.wire = carried.from, carried.wire
 		if t.call(func() { r = f(v, found) }) {
 			passOn(&t.rowsTask, r, carried)
@@ -126,6 +128,13 @@ func LookupAsOf[T any, K comparable, V, R any](
 		return nil
 	})
 	return out
+}
+
+// lookupRule returns the lateRowsRule of an as-of lookup in a table.
+func lookupRule(table *stateRows) lateRowsRule {
+	versions := table.exchange.OwnState()
+	extend := func(d time.Duration) { versions.AsOf.AllowedLateness = max(versions.AsOf.AllowedLateness, d) }
+	return lateRowsRule{allow: extend, table: table.trail}
 }
 
 // asOf is a temporal join under construction.
@@ -202,7 +211,7 @@ func (p *Pipeline) linkAsOf(index map[*sourceDef]int) {
 			}
 		}
 		if st.AsOf != nil {
-			st.AsOf = &plan.AsOf{Table: st.TimeSources, Keep: st.AsOf.Keep, Step: st.AsOf.Step}
+			st.AsOf = &plan.AsOf{Table: st.TimeSources, Keep: st.AsOf.Keep, AllowedLateness: st.AsOf.AllowedLateness, Step: st.AsOf.Step}
 		}
 	}
 	for _, r := range p.asOfReaders {
@@ -242,7 +251,7 @@ func sendAsOf[T any](s Stream[T], o *operator, table *stateRows, key encoder[T],
 	o.p.timed[all] = slices.Clone(o.sources)
 	attachExchange(s, o.index, func(b *builder) push[T] {
 		carrier := &carrier[T]{wire: wire}
-		var mark plan.Watermark // values before it would be late for the windows downstream
+		var mark plan.Watermark // values before it can be late for the operators downstream
 		var oldest int64        // the earliest time whose versions are still kept
 		var keyBuf, row, delta []byte
 		b.begin = append(b.begin, func(rc *rec) {
@@ -250,17 +259,17 @@ func sendAsOf[T any](s Stream[T], o *operator, table *stateRows, key encoder[T],
 			oldest = historyStart(rc, table)
 		})
 		return func(rc *rec, v T) {
-			switch {
-			case mark.Passed(rc.time) && rc.canBeLate():
-				rc.rejectLate(o.name, mark, mark.PassedCause(rc.time))
-				return
-			case rc.time < oldest:
+			if rc.time < oldest {
 				rc.rejectWith(beforeHistory(o.name, rc.time, oldest))
 				return
 			}
+			row = row[:0]
+			if mark.Passed(rc.time) && rc.canBeLate() {
+				row = asof.AppendBehind(row)
+			}
 			encoded := rc.try(b, o.name, func() (err error) {
 				if keyBuf, err = key(rc, keyBuf[:0], v); err == nil {
-					row, err = carrier.append(rc, value.AppendBinary(row[:0], value.TimeOf(rc.time)), v)
+					row, err = carrier.append(rc, value.AppendBinary(row, value.TimeOf(rc.time)), v)
 				}
 				return err
 			})

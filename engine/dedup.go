@@ -18,8 +18,9 @@ import (
 // event times and their order within a partition. Each value whose whole key is null passes: see [Stream.NullsEqual].
 //
 // The keys are stored in a state called name: indefinitely or, with a ttl, for that long after their first value. With
-// a ttl in event time, a value is dropped only if it is less than the ttl before or after one that has passed. The type
-// of the values must have only exported fields.
+// a ttl in event time, a value is dropped only if it is less than the ttl before or after one that has passed. Keys are
+// then kept for twice the ttl, plus the [AllowedLateness] of the windows downstream. A value is rejected as late if it could
+// repeat one that has been forgotten. The type of the values must have only exported fields.
 func Dedup[K comparable, T any](s Stream[T], name string, key func(T) K, ttl ...Expiry) Stream[T] {
 	o := newOperator(name, inputOf(s))
 	nullKeys := separateNulls[K](o.e, plan.IsAllNull)
@@ -97,7 +98,10 @@ func deduplicate[K comparable, T any](s Stream[T], o *operator, last bool, key f
 		step = "last by "
 	}
 	schema := state.Schema{Name: o.name, Kind: "opaque", Key: keys.Columns()}
-	dedup.Install(o.e, schema, dedup.Operator{Last: last, TTL: int64(x.after), Clock: x.clock})
+	own := dedup.Install(o.e, schema, dedup.Operator{Last: last, TTL: int64(x.after), Clock: x.clock})
+	if own.Lags {
+		o.trail.lateRows = lagRule(own)
+	}
 	o.followWatermark(x)
 	isStamped := last && o.p.addStamps(s.flow, &stamps.Table{Name: o.name, TTL: x.after, Dedup: o.e}) != nil
 	o.add(step + columnNames(keys.Columns()) + x.text())
@@ -115,8 +119,18 @@ func deduplicate[K comparable, T any](s Stream[T], o *operator, last bool, key f
 		}
 		var sent int64
 		var keyBuf, position, delta []byte
-		b.begin = append(b.begin, func(*rec) { sent = 0 })
+		clock := plan.NoWatermark
+		b.begin = append(b.begin, func(rc *rec) {
+			sent = 0
+			if own.Lags {
+				clock = rc.tc.Cutoffs.Clock(own, rc.tc.Watermarks)
+			}
+		})
 		return func(rc *rec, v T) {
+			if clock.Passed(rc.time) && rc.canBeLate() {
+				rc.rejectLate(o.name, clock, clock.ForgottenCause(rc.time))
+				return
+			}
 			delta = delta[:0]
 			if isStamped {
 				delta = stamps.AppendHead(delta, rc.stampOrigin(), rc.timestamp(), stamps.Sets)

@@ -29,6 +29,8 @@ type trail struct {
 	inserts    bool   // an updating stream starts here, at values that are never retracted
 	passesAll  bool   // the operator is known to take or to forward each value
 	newValues  bool   // the new versions of changing rows start here, as plain values
+
+	lateRows lateRowsRule
 }
 
 // downstream returns the trail of a stream that an operator derives from t.

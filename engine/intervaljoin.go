@@ -24,11 +24,12 @@ import (
 // come. A pair is emitted in the batch that brings its later value. An outer join emits an unmatched value when it
 // stops waiting, which starts a batch even if there are no records. The result depends neither on batch boundaries nor
 // on which stream is written first. A value is late, and goes to the state _rejected, if its time is before the
-// watermark that the previous batch left. Results of windows are never late.
+// watermark that the previous batch left. Results of windows are never late. If a window downstream has an
+// [AllowedLateness], an inner join keeps its values that much longer, and takes values that are up to that late.
 //
 // A pair has the later event time of its values. An unmatched value has the last time at which a match could have come.
-// Neither is late for a window downstream. Within a batch, the results of a key are in the order of their values'
-// times.
+// Only the pair of a value that was behind the watermark can be late downstream. Within a batch, the results of a key are in
+// the order of their values' times.
 //
 // The types of the values must have only exported fields. The state is named after the operator: a join that
 // [Stream.Name] calls "paid" has the state paid.join.
@@ -183,6 +184,10 @@ func joinInTime[K comparable, A, B, R any](
 		return out
 	}
 	p.timed[join.InstallInterval(e, join.IntervalSchema("", keys.Columns(), nil), j.op)] = out.sources
+	out.trail.lateRows.finalBy = "the " + j.kind
+	if j.op.IsInner() {
+		out.trail.lateRows = lagRule(e.OwnState())
+	}
 	e.OwnState().JoinSides = [2][]string{sourceIDs(a.sources), sourceIDs(b.sources)}
 	defined := len(p.defined)
 	p.define(out.trail, "", j.match)
@@ -220,7 +225,7 @@ func joinInTime[K comparable, A, B, R any](
 		right, errRight := decodeSide(wireB, joined.Has[1], joined.Rows[1])
 		var r R
 		if err = cmp.Or(errLeft, errRight); err == nil && t.call(func() { r = j.f(left, right) }) {
-			emitTimed(&t.rowsTask, r, joined.Time, false)
+			emitTimed(&t.rowsTask, r, joined.Time, joined.CanBeLate)
 		}
 		return err
 	})
@@ -247,12 +252,15 @@ func sendTimed[T any](
 ) {
 	attachExchange(s, index, func(b *builder) push[T] {
 		step := at.step
-		var mark plan.Watermark
+		var mark, clock plan.Watermark
 		var keyBuf, wireBuf, delta []byte
-		b.begin = append(b.begin, func(rc *rec) { mark = rc.tc.Watermark(e.OwnState().TimeSources) })
+		b.begin = append(b.begin, func(rc *rec) {
+			mark = rc.tc.Watermark(e.OwnState().TimeSources)
+			clock = rc.tc.Cutoffs.Clock(e.OwnState(), rc.tc.Watermarks)
+		})
 		return func(rc *rec, v T) {
-			if mark.Passed(rc.time) && rc.canBeLate() {
-				rc.rejectLate(step, mark, mark.PassedCause(rc.time))
+			if clock.Passed(rc.time) && rc.canBeLate() {
+				rc.rejectLate(step, clock, clock.PassedCause(rc.time)+plan.LatenessNote(mark.Delay(int64(clock))))
 				return
 			}
 			var err error
@@ -270,7 +278,7 @@ func sendTimed[T any](
 				return
 			}
 			rc.tc.Keys.Row(index, keyBuf)
-			delta = join.AppendDelta(delta[:0], side, rc.time, wireBuf)
+			delta = join.AppendDelta(delta[:0], side, rc.time, mark.Passed(rc.time) && rc.canBeLate(), wireBuf)
 			if err := rc.tc.Out[index].Add(keyBuf, delta); err != nil {
 				rc.fail(tooLarge(step, err))
 			}

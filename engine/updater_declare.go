@@ -118,6 +118,9 @@ func (d *updaterDef) declare() (*tableDef, *flow) {
 
 	results.timed = o.timed && !d.handles(plan.ClockBatch)
 	results.trail.state = name
+	if d.order == timeOrder || g.windows.settings().ByEventTime() {
+		results.trail.lateRows.finalBy = label
+	}
 	table.moving = o.e.Rows()
 	table.rows = &stateRows{
 		p: p, name: name, exchange: o.e, sources: o.sources, trail: g.in.trail, rows: newNode[stateRow](""), updater: d,

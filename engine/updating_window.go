@@ -38,6 +38,9 @@ func AggregateWindows[K comparable, T any](
 	if g.codec == nil {
 		return s
 	}
+	if w.windows.HasLateness() { // the rows have times of their own, so they can be late after any operator
+		o.trail.allowLateness(w.windows.AllowedLateness, map[*trail]bool{})
+	}
 	functions, columns := describeMeasures(measures)
 	a := aggregate.Retracting{Functions: functions}
 	s.exchange = aggregate.Persistent{State: name, Key: g.codec.Columns(), Values: columns, Windows: &w.windows}.Exchange(name)

@@ -114,6 +114,7 @@ func GroupByWindow[K comparable, T any](s Stream[T], w window.Windows, key func(
 		return g
 	}
 	g.windows.time = g.windows.Fixed()
+	s.p.allowLateness(s.trail, &g.windows.Windows)
 	line := fmt.Sprintf("  window %s", w)
 	if g.windows.Simple() {
 		line = fmt.Sprintf("  window of %s, offset %s", time.Duration(w.Size()), time.Duration(w.OffsetNanos()))
@@ -134,9 +135,9 @@ func GroupByWindow[K comparable, T any](s Stream[T], w window.Windows, key func(
 // values keep their event times.
 //
 // Lateness is decided by the watermark as of the end of the previous batch. A value is late if that watermark has
-// reached the end of all the value's windows. With sessions, a value is late if no open session includes it and the
-// watermark has reached its time plus the session gap. An [AllowedLateness] is added to both. Sessions also require all
-// fields of T to be exported.
+// reached the end of all the value's windows. With sessions, a value is late if it is before the end of a closed session of
+// its key, or if no open session includes it and the watermark has reached its time plus the session gap. An
+// [AllowedLateness] is added to both. Sessions also require all fields of T to be exported.
 //
 // After an [UpdateInTimeOrder] of g, it returns the values whose time is before that watermark. With windows, it can
 // also follow an [UpdateByKey] instead of an aggregate.

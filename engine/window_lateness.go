@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/tridentd/tridentd/internal/op/early"
@@ -17,6 +18,10 @@ import (
 // The window closes once the watermark is d past its end. That is when [Closed] emits it, when its
 // [Retention] begins, and when further values for it are late. A late value that extends a session replaces it, and the
 // longer session appears when the watermark has reached its own end.
+//
+// On the way to the window, [Dedup], [LookupAsOf] and inner interval joins keep their rows d longer. The option is refused
+// after an operator that would have to take back a result for a late value: another window, [Over], an outer or anti join,
+// or an updater in time order.
 //
 // The results have no event time, because they can change after a window downstream has closed. If you change d later,
 // the state must be rebuilt.
@@ -99,4 +104,50 @@ func (s *stateRows) holdEarly(from outlet) {
 			}
 		}
 	})
+}
+
+// lateRowsRule says what an operator does about the allowed lateness of a window downstream. The zero value is for one that
+// passes late values on anyway.
+type lateRowsRule struct {
+	// allow makes the operator take the values that are up to that much behind the watermark.
+	allow func(time.Duration)
+	// finalBy names an operator that rejects late values, because it cannot take back its results.
+	finalBy string
+	// table is the input that the operator only looks up.
+	table *trail
+}
+
+// allowLateness lets late values pass all operators up to the end of a trail. If one cannot, it returns its name.
+func (t *trail) allowLateness(d time.Duration, seen map[*trail]bool) (finalBy string) {
+	if seen[t] {
+		return ""
+	}
+	seen[t] = true
+	if t.lateRows.allow != nil {
+		t.lateRows.allow(d)
+	}
+	finalBy = t.lateRows.finalBy
+	for _, from := range t.from {
+		if from != t.lateRows.table {
+			finalBy = cmp.Or(finalBy, from.allowLateness(d, seen))
+		}
+	}
+	return finalBy
+}
+
+// allowLateness prepares the operators on a trail for the allowed lateness of the windows at its end.
+func (p *Pipeline) allowLateness(t *trail, w *plan.Windows) {
+	if !w.HasLateness() {
+		return
+	}
+	if finalBy := t.allowLateness(w.AllowedLateness, map[*trail]bool{}); finalBy != "" {
+		p.errorf("AllowedLateness would correct nothing: %s rejects late values, because it cannot take back its results; "+
+			"remove the option, and raise the lateness in EventTime instead, which delays the results by that long", finalBy)
+	}
+}
+
+// lagRule returns the lateRowsRule of an operator whose state has plan.State.Lags.
+func lagRule(st *plan.State) lateRowsRule {
+	own := st.Lag
+	return lateRowsRule{allow: func(d time.Duration) { st.Lag = max(st.Lag, plan.AddDurations(own, d)) }}
 }

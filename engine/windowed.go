@@ -100,7 +100,7 @@ func (s *valueSender) lift(rc *rec) bool {
 // the delta also has what the operator needs to reject or forward it.
 func (s *valueSender) session(rc *rec) bool {
 	s.delta = keyedwindow.Delta{Time: rc.time, Cells: s.cells}
-	if s.mark.SessionEnded(rc.time, s.g.windows.Shape.Size()) && rc.canBeLate() {
+	if s.mark.Passed(rc.time) && rc.canBeLate() {
 		s.delta.Origin = originOf(rc)
 		if wire := s.g.windows.late.wire; wire != nil {
 			var err error

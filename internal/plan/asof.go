@@ -18,6 +18,8 @@ type AsOf struct {
 	Readers []int
 	// Keep is the table's history or the lookup's retention. If it is 0, the state has no cutoff.
 	Keep time.Duration
+	// AllowedLateness is the longest of the windows after the lookups in a table. It is added to Keep.
+	AllowedLateness time.Duration
 	// Step is the label of the rows that a lookup rejects. It is empty for a table.
 	Step string
 	// Tombstones is set for the versions of a table in SQL or YAML whose source can send tombstones.
@@ -43,6 +45,8 @@ func (p *Plan) FeedsHistory(source string) bool {
 // Cutoffs holds, by the name of a state with an AsOf, the event time before which that state may have discarded rows.
 // A lookup or a change before it is late. A cutoff never falls, even if an edit adds a reader or extends the history.
 //
+// The cutoff of a state with State.Lags is the clock by which the last batch has run its operator.
+//
 // A state with windows or with State.Withholds can have a cutoff too, which only a migration sets: see IsIncomplete.
 type Cutoffs map[string]int64
 
@@ -61,7 +65,25 @@ func (c Cutoffs) Next(state string, a *AsOf, marks []int64) int64 {
 	if len(a.Readers) > 0 {
 		next = min(next, a.keptFrom(a.Readers, marks))
 	}
-	return max(c.Of(state, a, marks), next)
+	return max(c.Of(state, a, marks), int64(Watermark(next).Less(a.AllowedLateness)))
+}
+
+// Lagging returns the clock of a state with State.Lags, given its watermark. Without a stored cutoff, the operator has so
+// far forgotten its rows by the watermark itself.
+func (c Cutoffs) Lagging(state string, mark Watermark, lag time.Duration) Watermark {
+	if cutoff, stored := c[state]; stored {
+		return max(Watermark(cutoff), mark.Less(lag))
+	}
+	return mark
+}
+
+// Clock returns the ClockEvent of a state during a batch. marks are the watermarks that the previous batch left.
+func (c Cutoffs) Clock(st *State, marks []int64) Watermark {
+	mark := lowestWatermark(marks, st.TimeSources)
+	if !st.Lags {
+		return mark
+	}
+	return c.Lagging(st.Schema.Name, mark, st.Lag)
 }
 
 // keptFrom returns the time that is Keep before the lowest watermark of the sources.

@@ -200,6 +200,9 @@ func (p *Process) explainStates(x *Explanation) {
 	if op, ok := p.NewOperator().(RetentionDescriber); ok {
 		own, output = op.DescribeRetention()
 	}
+	if p.State.Lag > 0 {
+		own += "; " + Duration(p.State.Lag) + " longer for late rows"
+	}
 	x.keepPart("state", p.State.Schema.Name, keptText(&p.State.Schema, own))
 	if p.Output != nil {
 		x.keepPart("state", p.Output.Schema.Name, keptText(&p.Output.Schema, output))

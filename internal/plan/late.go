@@ -66,7 +66,7 @@ func (w Watermark) ClosedCause(start, at int64) string {
 		TimeText(start), TimeText(at), TimeText(int64(w)))
 }
 
-// Passed reports whether a row with event time at is late for an interval join.
+// Passed reports whether a row with event time at is behind the watermark.
 func (w Watermark) Passed(at int64) bool { return at < int64(w) }
 
 // PassedCause is the cause of a row that is late for an interval join.
@@ -74,11 +74,10 @@ func (w Watermark) PassedCause(at int64) string {
 	return fmt.Sprintf("event time %s lies before the watermark %s", TimeText(at), TimeText(int64(w)))
 }
 
-// SessionEnded reports whether the session that a row with event time at would form alone has ended. Such a row is
-// late unless an open session absorbs it, which only the session operator can decide.
-func (w Watermark) SessionEnded(at, gap int64) bool {
-	end := at + gap
-	return end >= at && end <= int64(w)
+// ForgottenCause is the cause of a row that is late for a deduplication whose clock is w.
+func (w Watermark) ForgottenCause(at int64) string {
+	return fmt.Sprintf("it may be a duplicate: its event time is %s, and the keys that expired by %s have been forgotten",
+		TimeText(at), TimeText(int64(w)))
 }
 
 // EventTimeStep is the step label of rows that are rejected because of their event time.

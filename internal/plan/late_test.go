@@ -28,9 +28,6 @@ func TestLatenessAtTheBoundary(t *testing.T) {
 		{"window that ends after it", w.Closed(101), false},
 		{"join row before the watermark", w.Passed(99), true},
 		{"join row at the watermark", w.Passed(100), false},
-		{"session that ends at the watermark", w.SessionEnded(90, 10), true},
-		{"session that ends after it", w.SessionEnded(91, 10), false},
-		{"session whose end overflows", w.SessionEnded(math.MaxInt64-1, 10), false},
 	} {
 		if c.got != c.want {
 			t.Errorf("%s: late is %t", c.name, c.got)

@@ -32,6 +32,10 @@ type State struct {
 	Clock Clock
 	// TimeSources are the indices in Plan.Sources of the sources whose lowest watermark is the ClockEvent.
 	TimeSources []int
+	// Lags makes the operator's clock stay Lag behind that watermark, so that it remembers enough for late rows. That clock
+	// is the state's cutoff: it never falls, whatever an edit does to Lag, and the rows before it must be rejected.
+	Lags bool
+	Lag  time.Duration
 	// LookedUp are the TimeSources that reach the state only through the tables of as-of lookups. They hold its clock
 	// back, but do not raise its idle sources.
 	LookedUp []int

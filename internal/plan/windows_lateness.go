@@ -87,7 +87,7 @@ func (w Watermark) Less(d time.Duration) Watermark {
 
 // LatenessNote follows a cause that ends in a watermark from which an allowed lateness has been subtracted.
 func LatenessNote(allowed time.Duration) string {
-	if allowed == 0 {
+	if allowed <= 0 {
 		return ""
 	}
 	return " (after subtracting the allowed lateness of " + Duration(allowed) + ")"
@@ -100,3 +100,6 @@ func (e Emit) Omits(t window.Timing) bool { return t == window.Early && e&OmitEa
 func (w *Windows) ClosedCause(mark Watermark, start, at int64) string {
 	return mark.ClosedCause(start, at) + LatenessNote(w.AllowedLateness)
 }
+
+// AddDurations adds two durations that are not negative, up to the longest one.
+func AddDurations(a, b time.Duration) time.Duration { return min(a, math.MaxInt64-b) + b }

@@ -55,6 +55,15 @@ func (f *filling) moveTimers(
 		return err
 	}
 	before := plan.Retimed{Settings: moved.Was, Watermark: f.leastWatermark(e.OwnState(), watermarks)}
+	if e.OwnState().Lags {
+		cutoffs, err := compute.StoredCutoffs(ctx, from.Store)
+		if err != nil {
+			return err
+		}
+		if clock, isStored := cutoffs[from.State]; isStored {
+			before.Watermark = clock
+		}
+	}
 	snap, err := from.Store.Snapshot()
 	if err != nil {
 		return err

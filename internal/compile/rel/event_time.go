@@ -2,8 +2,8 @@ package rel
 
 import "slices"
 
-// The results of an as-of lookup have an event time if its rows wait for their own. Such a lookup also rejects the rows
-// that are behind the watermark. After another operator, it therefore keeps the time only if a later step needs it.
+// The results of an as-of lookup have an event time if its rows wait for their own. After another operator, it keeps
+// the time only if a later step needs it.
 
 // IsAsOfSourceTime reports whether an as-of lookup takes records directly from sources, and goes by their event time.
 func (d *Deriver) IsAsOfSourceTime(l *StateLookup) bool {
@@ -65,4 +65,38 @@ func startOf(n Node) Node {
 		n = step.Own().From
 	}
 	return n
+}
+
+// FinalBefore returns an operator on the way to a node that cannot pass late rows on, because it would have to take back a
+// result. It returns nil if there is none.
+func FinalBefore(n Node) Operator {
+	op, ok := startOf(n).(Operator)
+	if !ok {
+		return nil
+	}
+	isFinal, passesTime := false, Forwards(op)
+	switch op := op.(type) {
+	case *Aggregate:
+		isFinal = op.Windows.ByEventTime()
+	case *Over:
+		isFinal = op.ByEventTime()
+	case *Join:
+		passesTime = op.IsInnerInterval()
+		isFinal = op.Interval() && !passesTime
+	case *StateLookup:
+		passesTime = true
+	default:
+	}
+	if isFinal {
+		return op
+	}
+	if !passesTime {
+		return nil
+	}
+	for _, in := range op.Base().Inputs {
+		if final := FinalBefore(in.From); final != nil {
+			return final
+		}
+	}
+	return nil
 }

@@ -75,6 +75,9 @@ func (j *Join) Uses() Uses {
 // Interval reports whether this is an interval join.
 func (j *Join) Interval() bool { return j.State != nil && !j.Unbounded }
 
+// IsInnerInterval reports whether this is an interval join that emits only pairs.
+func (j *Join) IsInnerInterval() bool { return j.Interval() && j.Pairs && j.Outer == [2]bool{} }
+
 // MatchesTimes reports whether this is an Unbounded join whose rows must also have matching event times.
 func (j *Join) MatchesTimes() bool { return j.Unbounded && (j.Between != nil || j.Window != nil) }
 
@@ -82,6 +85,8 @@ func (j *Join) derive(d *Deriver) Properties {
 	p := d.results(&j.Exchange)
 	p.Timed, p.Bounded = j.Interval(), p.Bounded || j.Interval() || j.Retention > 0
 	if !j.Unbounded {
+		_, late := d.countTimes(&j.Exchange)
+		p.CanBeLate = j.IsInnerInterval() && late > 0
 		return p
 	}
 	// The pairs of an inner join of append-only streams stay when their rows expire.
@@ -206,7 +211,6 @@ func (l *StateLookup) derive(d *Deriver) Properties {
 	if l.AsOf() {
 		// The rows leave when the table's watermark lets them. They keep their event time only if they wait for it.
 		p.Sources = union(p.Sources, d.results(l.In.Base()).Sources)
-		p.CanBeLate = false
 		p.Bounded = true
 		p.Timed = l.KeepsTime || d.IsAsOfSourceTime(l)
 		if d.Retracted(l) { // the rows can change long after the watermark has passed them
@@ -214,6 +218,7 @@ func (l *StateLookup) derive(d *Deriver) Properties {
 			p.Timed = false
 			p.Bounded = l.Retention > 0
 		}
+		p.CanBeLate = p.CanBeLate && p.Timed
 	}
 	return p
 }

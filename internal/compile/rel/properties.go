@@ -19,8 +19,8 @@ type Properties struct {
 	// Timed is true if the rows have an event time. TimeColumn holds it if the rows are still a source's records.
 	Timed      bool
 	TimeColumn ColumnID
-	// CanBeLate is true for records, also after operators that forward them unchanged. The results of windows and
-	// joins are never late.
+	// CanBeLate is true if some rows can be late. Records can, also after operators that forward them, after as-of lookups
+	// and in the pairs of inner interval joins. Rows that have waited for the watermark, such as the results of windows, cannot.
 	CanBeLate bool
 	// Sources names the sources whose watermarks apply to the rows, sorted.
 	Sources []string
@@ -65,14 +65,6 @@ func (d *Deriver) Producers(op Operator) (all []Operator) {
 // Retracted reports whether an operator receives retractions and applies them.
 func (d *Deriver) Retracted(op Operator) bool { return !Forwards(op) && len(d.Producers(op)) > 0 }
 
-// MixesLateness reports whether all inputs of an operator have an event time, but only some can be late. If it forwards
-// rows, the next stage could not tell them apart, so the front end must refuse it.
-func (d *Deriver) MixesLateness(op Operator) bool {
-	timed, late := d.countTimes(op.Base())
-	_, allLate := op.(*LateRows)
-	return timed == len(op.Base().Inputs) && late > 0 && late < timed && !allLate
-}
-
 // countTimes counts the inputs that have an event time, and those that can be late.
 func (d *Deriver) countTimes(x *Exchange) (timed, late int) {
 	for _, in := range x.Inputs {
@@ -100,7 +92,7 @@ func (d *Deriver) results(x *Exchange) Properties {
 func (d *Deriver) forwarded(op Shuffler) Properties {
 	s := op.Shuffled()
 	p := d.results(&s.Exchange)
-	if timed, late := d.countTimes(&s.Exchange); timed == len(s.Inputs) && !d.MixesLateness(op) {
+	if timed, late := d.countTimes(&s.Exchange); timed == len(s.Inputs) {
 		p.Timed, p.CanBeLate = true, late > 0
 	}
 	p.Producers = d.Producers(op)

@@ -135,7 +135,6 @@ func TestKeysThatAreBehindTheWatermarkExpireByTheirOwnTimes(t *testing.T) {
   sums: {from: timed, steps: [{group_by: [k]}, {aggregate: {id: sum(n), x: count(), y: max(n)}, ttl: 10s}]}
   distinct: {from: timed, steps: [{group_by: [k]}, {aggregate: {id: sum(n), x: count_distinct(n), y: max(n)}, ttl: 10s}]}
   summed: {from: [sums, distinct], steps: [{filter: id > 0}, `+countRows+`]}
-  passed: {from: timed, steps: [{dedup: {by: [k], ttl: 10s}}, {set: {id: n, x: '0', y: '0'}}, `+countRows+`]}
 `)
 	var records []string
 	for i, at := range []int{0, 5, 100, 200, 205} {
@@ -147,8 +146,8 @@ func TestKeysThatAreBehindTheWatermarkExpireByTheirOwnTimes(t *testing.T) {
 			in = append(in, timed(part...))
 		}
 		r := enginetest.Run(t, build(), in...)
-		got := fmt.Sprint(slices.Compact(countedRows(r, "summed")), countedRows(r, "passed"))
-		if got != "[[24,2,16]] [[0,0,0] [1,0,0] [4,0,0] [8,0,0]]" {
+		got := fmt.Sprint(slices.Compact(countedRows(r, "summed")))
+		if got != "[[24,2,16]]" {
 			t.Errorf("in batches of %d: %s", size, got)
 		}
 	}

@@ -214,11 +214,20 @@ func VersionAt(tc *plan.TaskContext, history, indexState string, key []byte, at 
 }
 
 // Wait holds each row until the clock has passed the timestamp that it begins with, in the row encoding. It emits the
-// rows of a key in order of time.
+// rows of a key in order of time. A row that begins with AppendBehind instead is emitted at once.
 type Wait struct {
 	rows     opstate.Map
 	key, val []byte
 }
+
+// AppendBehind begins a row that has arrived behind the watermark. The table's watermark has passed it too, so it need not
+// wait. Unlike the rows that have waited, it can be late for the operators downstream.
+func AppendBehind(dst []byte) []byte { return value.AppendBinary(dst, value.Value{}) }
+
+// CutBehind removes what AppendBehind has appended, and reports whether the row begins with that.
+func CutBehind(row []byte) (rest []byte, isBehind bool) { return bytes.CutPrefix(row, behindMark) }
+
+var behindMark = AppendBehind(nil)
 
 // InstallWait makes e the exchange of a Wait. It returns the state of the rows; the caller sets its TimeSources to those
 // of the table, and its AsOf.
@@ -242,6 +251,12 @@ func (o *Wait) Key(c *plan.KeyContext, _, old []byte, _ [][]byte) (_ []byte, kee
 	}
 	o.rows.Open(c.Index, 0, r.Rest())
 	for change := range c.Changes.All() {
+		if _, isBehind := CutBehind(change.Row); isBehind {
+			if err := c.Emit(change.Row); err != nil {
+				return nil, false, err
+			}
+			continue
+		}
 		at, _, err := value.ViewBinary(change.Row)
 		if err != nil {
 			return nil, false, err

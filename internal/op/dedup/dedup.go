@@ -70,6 +70,10 @@ func readDelta(b []byte) (delta, error) {
 func Install(e *plan.Exchange, keys state.Schema, op Operator) *plan.State {
 	own := &plan.State{Schema: keys, Clock: op.Clock, Settings: plan.SettingsOf("dedup", op)}
 	own.RetractsByNullRule = op.Last
+	if op.rejectsLateRows() {
+		own.Lags = true
+		own.Lag = time.Duration(op.TTL)
+	}
 	e.Kind = &plan.Process{State: own, NewOperator: func() plan.Operator {
 		o := new(op)
 		o.nullKeys = e.NullKeys
@@ -77,6 +81,10 @@ func Install(e *plan.Exchange, keys state.Schema, op Operator) *plan.State {
 	}}
 	return own
 }
+
+// rejectsLateRows reports whether the operator forgets the first rows by event time. It then remembers each for one more TTL
+// after its expiry, and its senders must reject the rows before its clock: see plan.State.Lags.
+func (o *Operator) rejectsLateRows() bool { return !o.Last && o.TTL > 0 && o.Clock == plan.ClockEvent }
 
 // RestoreOrder returns the exchange that must follow keys, the exchange of a dedup, if the order of the rows matters.
 // The operator emits rows in the order of their keys. The stage that reorder creates sends them on with their original

@@ -9,8 +9,8 @@ import (
 )
 
 // firstInTime keeps the first rows under a TTL in event time. It drops a row if another of its key has passed whose
-// time is less than the TTL away, in either direction. A row that has passed is forgotten when the watermark is the TTL
-// beyond its time or, if it was late, when the watermark has advanced by the TTL.
+// time is less than the TTL away, in either direction. A row that has passed is forgotten when the clock is the TTL
+// beyond its time. That clock lags behind the watermark, and only rows that have waited for the watermark can be before it.
 type firstInTime struct {
 	*Operator
 	passed passedRows

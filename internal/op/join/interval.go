@@ -19,6 +19,9 @@ import (
 // or else Between, or else Within. A row waits until the watermark has passed the last time that could match it: any
 // match that arrives after that is late and is not sent here. So the matches do not depend on batch boundaries.
 //
+// The clock of an inner join can lag behind the watermark (plan.State.Lags). It then gets rows that are behind the watermark,
+// and marks their pairs, because those can be late for the operators downstream.
+//
 // A pair is emitted in the batch that brings the second of its rows, and an unmatched row when it stops waiting. Rows
 // are processed in order of time and then of content, so the order of their arrival within a batch has no effect.
 type Interval struct {
@@ -62,6 +65,9 @@ type Interval struct {
 // SetsTimers implements plan.Pageable.
 func (*Interval) SetsTimers() bool { return true }
 
+// IsInner reports whether the join emits only pairs. A late row then adds results, and changes none.
+func (o *Interval) IsInner() bool { return o.Pairs && o.Alone == [2]bool{} }
+
 // IsInterval reports whether an operator is an Interval, in any of its layouts.
 func IsInterval(op plan.Operator) bool {
 	switch op.(type) {
@@ -78,6 +84,7 @@ type joinRow struct {
 	side int
 	met  bool // it has a match; noted only for sides whose unmatched rows are emitted
 
+	isBehind  bool   // it has arrived in this batch, behind the watermark
 	inSegment bool   // it is or will be stored in a segment, not under its key
 	storedMet bool   // the value of met that is stored in the map
 	stored    []byte // its key in the map of its side; nil if it is in none
@@ -140,9 +147,19 @@ func sortRows(rows []joinRow) {
 	}
 }
 
+// The flags that mark a delta as behind the watermark, and a Match as having such a row.
+const (
+	deltaIsBehind = 1 << 1
+	matchIsBehind = 1 << 2
+)
+
 // AppendDelta appends a row of a side, 0 or 1, as Interval takes it.
-func AppendDelta(dst []byte, side int, time int64, wire []byte) []byte {
-	dst = binary.AppendVarint(append(dst, byte(side)), time)
+func AppendDelta(dst []byte, side int, time int64, isBehind bool, wire []byte) []byte {
+	flags := byte(side)
+	if isBehind {
+		flags |= deltaIsBehind
+	}
+	dst = binary.AppendVarint(append(dst, flags), time)
 	return append(dst, wire...)
 }
 
@@ -152,10 +169,15 @@ type Match struct {
 	Has  [2]bool
 	Rows [2][]byte
 	Time int64
+	// CanBeLate says that one of the rows has arrived behind the watermark.
+	CanBeLate bool
 }
 
 func (j *Match) append(dst []byte) []byte {
 	var flags byte
+	if j.CanBeLate {
+		flags = matchIsBehind
+	}
 	for side, has := range j.Has {
 		if has {
 			flags |= 1 << side
@@ -170,6 +192,7 @@ func (j *Match) append(dst []byte) []byte {
 func ReadMatch(b []byte) (j Match, err error) {
 	r := enc.NewReader(b)
 	flags := r.Byte()
+	j.CanBeLate = flags&matchIsBehind != 0
 	j.Time = r.Varint()
 	j.Rows[0] = r.Bytes()
 	j.Rows[1] = r.Rest()
@@ -193,11 +216,12 @@ func (o *Interval) key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]
 	o.fresh = slices.Grow(o.fresh[:0], len(deltas))[:len(deltas)]
 	for i, b := range deltas {
 		r := enc.NewReader(b)
-		side, time := int(r.Byte()), r.Varint()
+		flags, time := r.Byte(), r.Varint()
+		side := int(flags &^ deltaIsBehind)
 		if r.Err() != nil || side > 1 {
 			return nil, false, enc.ErrMalformed
 		}
-		o.fresh[i] = joinRow{side: side, time: time, wire: r.Rest()}
+		o.fresh[i] = joinRow{side: side, time: time, wire: r.Rest(), isBehind: flags&deltaIsBehind != 0}
 	}
 	o.matchless = len(o.fresh) > 0 && o.nullKeys.MatchesNothing(key)
 	if o.matchless { // only the rows that will be emitted alone have to wait
@@ -298,7 +322,7 @@ func (o *Interval) match(c *plan.KeyContext) error {
 // pair brings together two rows whose times match.
 func (o *Interval) pair(c *plan.KeyContext, r, s *joinRow) error {
 	c.Meter.Examine(1)
-	j := Match{Has: [2]bool{true, true}, Time: max(r.time, s.time)}
+	j := Match{Has: [2]bool{true, true}, Time: max(r.time, s.time), CanBeLate: r.isBehind || s.isBehind}
 	j.Rows[r.side], j.Rows[s.side] = r.wire, s.wire
 	if o.condition != nil {
 		if ok, err := o.condition(c, j.Rows[0], j.Rows[1], 1); !ok {
@@ -314,7 +338,7 @@ func (o *Interval) pair(c *plan.KeyContext, r, s *joinRow) error {
 }
 
 func (o *Interval) send(c *plan.KeyContext, j *Match) error {
-	if c.Pairs.Emit != nil {
+	if c.Pairs.Emit != nil && !j.CanBeLate {
 		return c.Pairs.Emit(j.Rows[0], j.Rows[1], j.Time)
 	}
 	o.row = j.append(o.row[:0])
@@ -454,13 +478,14 @@ func InstallInterval(e *plan.Exchange, waiting state.Schema, op Interval) *plan.
 		if op.NewCondition != nil {
 			j.condition = op.NewCondition()
 		}
-		if !op.Pairs || op.Alone != [2]bool{} {
+		if !op.IsInner() {
 			return j
 		}
 		j.segments = &segments{keys: keys}
 		return innerJoin{j}
 	}
 	st := &plan.State{Schema: waiting, Reach: op.longestReach(), Delay: op.longestWait(), Withholds: op.Alone != [2]bool{}}
+	st.Lags = op.IsInner()
 	st.Settings = plan.SettingsOf("interval join", op)
 	e.Kind = &plan.Process{State: st, NewOperator: newOperator}
 	return st

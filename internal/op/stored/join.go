@@ -30,6 +30,7 @@ func InstallJoin(e *plan.Exchange, x *stages.Operator, rows state.Schema, newCon
 		isRecordTime := func(column rel.ColumnID) bool { return d.IsRecordTime(j, column) }
 		interval.ConditionCanFail = j.Condition != nil && !cannotFail(j.Condition, isRecordTime)
 		own := join.InstallInterval(e, rows, interval)
+		own.Lag = x.Lag()
 		for _, entry := range x.Entries {
 			own.JoinSides[entry.Input.Side] = append(own.JoinSides[entry.Input.Side], entry.Rows.Sources...)
 		}

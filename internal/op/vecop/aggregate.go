@@ -50,7 +50,11 @@ const maxBlockWindows = 32 << 10
 func newCombine(at site, d *stages.Step, a *rel.Aggregate) *combineStep {
 	t, s := at.t, &combineStep{arguments: newArguments(at, d.Input, a.Values), to: a}
 	s.fixed, s.simple = a.Windows.Fixed(), a.Windows.Simple()
-	s.c = collectorOf(t, a, func() *combiner { return newCombiner(t, d.To, a) })
+	s.c = collectorOf(t, a, func() *combiner {
+		c := newCombiner(t, d.To, a)
+		t.readMarks = append(t.readMarks, c.readMark)
+		return c
+	})
 	s.c.paths = append(s.c.paths, s)
 	s.orderKeys = newOrderKeys(at, at.t.ordering.operators[d.To])
 	if a.Windows.ByEventTime() || s.c.expires {
@@ -243,7 +247,7 @@ func (s *combineStep) list(sel []int32) {
 			if s.times != nil {
 				d.Time = s.times.Int[record]
 			}
-			if s.c.mark.SessionEnded(d.Time, shape.Size()) {
+			if s.c.mark.Passed(d.Time) {
 				// The row may be late, so the operator needs enough to reject or forward it.
 				d.Origin = s.t.sessionOrigin(record)
 				s.wire = vec.AppendRow(s.wire[:0], s.lateColumns, int(i))

@@ -29,6 +29,7 @@ func linkAsOf(g *stages.Graph, p *plan.Plan) {
 		}
 		own := &plan.AsOf{Table: x.TimeSources, Keep: lookup.Retention, Step: x.Inputs[0].Label}
 		p.Exchanges[x.Slot].OwnState().AsOf = own
+		histories[x.In].AllowedLateness = max(histories[x.In].AllowedLateness, x.LatenessAhead)
 		for i, s := range g.Sources {
 			readsSource := func(in *stages.Step) bool { return slices.Contains(in.Rows.Sources, s.Scan.Source) }
 			if slices.ContainsFunc(x.Entries, readsSource) {
@@ -80,26 +81,38 @@ func feedingSources(g *stages.Graph, x *stages.Operator, earlier [][]int) (sourc
 // asOfStep rejects the rows whose version cannot be determined, and sends the others.
 type asOfStep struct {
 	*changeStep
-	versions string         // the state of the table's versions
-	history  plan.AsOf      // without its readers
-	oldest   int64          // the earliest time whose versions are still kept
-	mark     plan.Watermark // rows before it are late for the windows downstream
+	versions string    // the state of the table's versions
+	history  plan.AsOf // without its readers
+	oldest   int64     // the earliest time whose versions are still kept
 	kept     []int32
+
+	mark      plan.Watermark // rows before it can be late for the operators downstream
+	partition int64          // see task.refPartition
 }
 
 func newAsOfStep(s *changeStep, table *stages.Operator) *asOfStep {
-	return &asOfStep{
+	step := &asOfStep{
 		changeStep: s, versions: stored.Of(table).Auxiliary.Name,
 		history: plan.AsOf{Table: table.TimeSources, Keep: table.Node.(*rel.Latest).History},
 	}
+	if s.out.to.Next.CanBeLate {
+		s.head = step.appendIfBehind
+	}
+	return step
+}
+
+// appendIfBehind marks a row that is behind the watermark. It gets the location of its record, in case it is rejected later.
+func (s *asOfStep) appendIfBehind(dst []byte, record int32) []byte {
+	if !s.t.stage.CanBeLate || s.t.hasWaited || !s.mark.Passed(s.t.times.Int[record]) {
+		return dst
+	}
+	return s.t.ref(s.partition, record).Append(asof.AppendBehind(dst))
 }
 
 func (s *asOfStep) begin(tc *plan.TaskContext) {
 	s.oldest = tc.Cutoffs.Of(s.versions, &s.history, tc.Watermarks)
-	s.mark = plan.NoWatermark
-	if l := s.out.to; l.Next.Timed && s.t.stage.CanBeLate {
-		s.mark = tc.Watermark(l.AllTimeSources)
-	}
+	s.mark = tc.Watermark(s.out.to.AllTimeSources)
+	s.partition = s.t.refPartition()
 }
 
 func (s *asOfStep) run(sel []int32) []int32 {
@@ -113,8 +126,6 @@ func (s *asOfStep) run(sel []int32) []int32 {
 		switch at, err := value.Nanos(v.Time()); {
 		case err != nil:
 			s.reject(i, "as_of: "+err.Error())
-		case s.mark.Passed(at):
-			s.t.rejectLate(s.f.records[i], s.label, s.mark.Delay(at), s.mark.PassedCause(at))
 		case at < s.oldest:
 			s.t.rejected = append(s.t.rejected, rejection{
 				record: s.f.records[i], kind: plan.RejectLate, step: s.label, remedy: remedy.BeforeHistory,
@@ -153,6 +164,10 @@ func (s *asOfStage) Row(key, b []byte) error {
 			return err
 		}
 	}
+	b, err := s.readIfBehind(b)
+	if err != nil {
+		return s.malformed(key, err)
+	}
 	clear(s.row)
 	at, b, err := value.DecodeBinary(b)
 	if err == nil {
@@ -183,4 +198,16 @@ func (s *asOfStage) Row(key, b []byte) error {
 		return nil
 	}
 	return s.emit(key, at.Nanos())
+}
+
+// readIfBehind reads what appendIfBehind has appended, and returns the rest of the row.
+func (s *asOfStage) readIfBehind(row []byte) (rest []byte, err error) {
+	s.ref = recordRef{}
+	rest, isBehind := asof.CutBehind(row)
+	if isBehind {
+		if rest, err = s.ref.Read(rest); err != nil {
+			return nil, err
+		}
+	}
+	return rest, s.expect(!isBehind)
 }

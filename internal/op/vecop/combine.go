@@ -75,17 +75,26 @@ func (c *combiner) allocate() {
 	c.initDistinct()
 }
 
-func (c *combiner) begin(tc *plan.TaskContext) {
-	c.clear()
-	c.failed, c.mark = nil, plan.NoWatermark
+// readMark finds out which windows are open for the rows of the block.
+func (c *combiner) readMark() {
+	c.mark = plan.NoWatermark
 	if c.to.Windows.ByEventTime() {
 		c.mark = c.to.Windows.Closing(c.t.watermark(c.x))
 	}
 	if c.slides != nil {
-		c.slides.Begin(tc)
 		c.firstOpen = c.slides.FirstOpen(int64(c.mark))
+	}
+	c.resetPanes()
+}
+
+func (c *combiner) begin(tc *plan.TaskContext) {
+	c.clear()
+	c.failed = nil
+	if c.slides != nil {
+		c.slides.Begin(tc)
 		c.batchTime = tc.Batch.Time.UnixNano()
 	}
+	c.readMark()
 	if c.expires {
 		c.runs.Reset(tc, int64(c.to.State.TTL.After))
 	}

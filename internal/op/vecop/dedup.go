@@ -45,7 +45,7 @@ func (s *sender) dedupDelta(n int, row []byte) []byte {
 	if s.to.Stamped {
 		s.delta = s.t.appendStampHead(s.delta, ref, stamps.Sets)
 	}
-	s.delta = dedup.AppendHeader(s.delta, at, !s.t.stage.CanBeLate)
+	s.delta = dedup.AppendHeader(s.delta, at, ref.HasWaited)
 	s.delta = append(s.appendPosition(s.delta, n), row...)
 	return s.delta
 }
@@ -57,7 +57,9 @@ func (c compiler) dedupExchanges(x *stages.Operator, d *rel.Dedup, rows state.Sc
 	}
 	keys := plan.NewExchange(d.Name, nil)
 	keys.NullKeys = d.NullKeys
-	dedup.Install(keys, rows, op).TimeSources = x.TimeSources
+	own := dedup.Install(keys, rows, op)
+	own.TimeSources = x.TimeSources
+	own.Lag = x.Lag()
 	ordered := dedup.RestoreOrder(keys, func() plan.StageTask { return &reorderStage{to: x, last: d.Last} })
 	ordered.Next = func() plan.StageTask { return dedupStage{c.newShuffleStage(x)} }
 	if x.Stamped {

@@ -40,7 +40,6 @@ type overStep struct {
 	arguments
 	times   *vec.Column // nil unless the order is that of event time
 	closing closingTimes
-	mark    plan.Watermark
 	late    lateRows
 	kept    []int32
 }
@@ -62,7 +61,6 @@ func newOver(sender *changeStep, d *stages.Step, to *rel.Over) *overStep {
 }
 
 func (s *overStep) begin(tc *plan.TaskContext) {
-	s.mark = s.t.watermark(s.sender.out.to)
 	s.sender.begin(tc)
 	beginAll(s.late.branches, tc)
 }
@@ -70,12 +68,13 @@ func (s *overStep) begin(tc *plan.TaskContext) {
 func (s *overStep) run(sel []int32) []int32 {
 	if s.times != nil {
 		s.kept = s.kept[:0]
+		mark := s.t.watermark(s.sender.out.to)
 		for _, i := range sel {
 			record := s.f.records[i]
-			if at := s.closing.or(s.times.Int[record], i); !s.mark.Passed(at) {
+			if at := s.closing.or(s.times.Int[record], i); !mark.Passed(at) {
 				s.kept = append(s.kept, i)
 			} else if !s.late.take(i) {
-				s.t.rejectLate(record, s.label, s.mark.Delay(at), s.mark.PassedCause(at))
+				s.t.rejectLate(record, s.label, mark.Delay(at), mark.PassedCause(at))
 			}
 		}
 		s.late.flush()

@@ -91,7 +91,7 @@ func (s *retractingStep) run(sel []int32) []int32 {
 		case s.windows.Shape.Kind() == window.OfCount:
 			l.data = value.AppendBinary(l.data, value.BytesOf(s.order.of(i)))
 		default:
-			l.data = s.appendHead(l.data, s.lateness, i)
+			l.data = s.appendHead(l.data, s.blockLateness(), i)
 			s.buf = s.appendIfLate(s.buf[:0], i)
 			l.data = aggregate.AppendSessionTime(l.data, s.timeOf(i), s.buf)
 		}
@@ -109,10 +109,18 @@ func (s *retractingStep) appendIfLate(dst []byte, i int32) []byte {
 	switch {
 	case s.out.to.Retracted:
 		return vec.AppendRow(dst, s.lateFields, int(i))
-	case s.mark.SessionEnded(at, s.windows.Shape.Size()):
+	case s.mark.Passed(at):
 		return keyedwindow.AppendDelta(dst, &keyedwindow.Delta{Time: at, Origin: s.t.sessionOrigin(s.f.records[i])})
 	}
 	return dst
+}
+
+// blockLateness returns what becomes of the late rows of the current block.
+func (s *retractingStep) blockLateness() aggregate.Lateness {
+	if s.t.hasWaited && s.windows.ByEventTime() {
+		return aggregate.Applied
+	}
+	return s.lateness
 }
 
 // timeOf returns the time that decides the windows of row i.
@@ -140,8 +148,9 @@ func (s *retractingStep) sendToWindows(i int32) {
 	record := s.f.records[i]
 	l := &s.out.rows
 	at := s.timeOf(i)
+	lateness := s.blockLateness()
 	s.starts = s.layout.Starts(s.starts[:0], at)
-	if last := s.starts[len(s.starts)-1]; s.lateness != aggregate.Applied && s.mark.Closed(s.layout.End(last)) {
+	if last := s.starts[len(s.starts)-1]; lateness != aggregate.Applied && s.mark.Closed(s.layout.End(last)) {
 		taken := s.late.take(i)
 		if !s.updates {
 			if !taken {
@@ -153,7 +162,7 @@ func (s *retractingStep) sendToWindows(i int32) {
 			return
 		}
 	}
-	isPartlyLate := s.lateness != aggregate.Applied && !s.updates && s.mark.Closed(s.layout.End(s.starts[0]))
+	isPartlyLate := lateness != aggregate.Applied && !s.updates && s.mark.Closed(s.layout.End(s.starts[0]))
 	if isPartlyLate && len(s.late.branches) == 0 {
 		s.t.notePartlyLate(record, s.out.to.Node.(*rel.Aggregate).WindowLabel, s.mark, s.starts[0], at)
 	}
@@ -163,7 +172,7 @@ func (s *retractingStep) sendToWindows(i int32) {
 		}
 		l.keys = s.out.appendKey(aggregate.AppendWindow(l.keys, s.window, start), s.keys, int(i))
 		s.out.start(s.updates, record)
-		l.data = s.appendRow(s.appendHead(l.data, s.lateness.In(n, len(s.starts)), i), i)
+		l.data = s.appendRow(s.appendHead(l.data, lateness.In(n, len(s.starts)), i), i)
 		l.add(s.f.offsets[i], s.path)
 		s.orderKeys.note(&l.orderKeys, i)
 	}

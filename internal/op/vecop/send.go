@@ -43,8 +43,10 @@ type sender struct {
 	sent      int   // how many rows came before those
 	failed    error // a row did not fit in the deltas
 	delta     []byte
-	mark      plan.Watermark
 	partition int64 // in a source stage: recordRef.Partition of the task
+
+	// For an interval join and a dedup, the rows before clock are rejected. It can lag behind mark, which is the watermark.
+	mark, clock plan.Watermark
 }
 
 func newSender(t *task, x *stages.Operator) *sender {
@@ -68,26 +70,41 @@ func newSender(t *task, x *stages.Operator) *sender {
 	case *rel.LateRows, *rel.TopN, *rel.Over, *rel.Track, *rel.Events, *rel.View:
 		panic("vecop: the rows for " + to.Base().Name + " are sent by other steps")
 	}
+	t.readMarks = append(t.readMarks, s.readMarks)
 	return s
 }
 
 func (s *sender) begin(tc *plan.TaskContext) {
 	s.rows.reset()
 	s.failed, s.sent = nil, 0
-	if s.t.feeder == nil {
-		own := func(r batch.Range) bool { return r.Partition == tc.Partition }
-		s.partition = 1 + int64(slices.IndexFunc(tc.Batch.Ranges, own))
-	}
+	s.partition = s.t.refPartition()
 	if s.limit != nil {
 		s.limit.Reset()
 	}
 	if s.spread != nil {
 		s.spread.lastOffset = batch.NoOffset
 	}
+	s.readMarks()
+}
+
+func (s *sender) readMarks() {
+	lag := s.to.Lag()
 	s.mark = plan.NoWatermark
-	if s.interval {
+	if s.interval || lag > 0 {
 		s.mark = s.t.watermark(s.to)
 	}
+	s.clock = s.mark
+	if lag > 0 && s.mark != plan.NoWatermark {
+		s.clock = s.t.tc.Cutoffs.Lagging(s.to.State.Name, s.mark, lag)
+	}
+}
+
+// lateCause is the cause of a row whose event time is before the clock.
+func (s *sender) lateCause(at int64) string {
+	if s.dedup {
+		return s.clock.ForgottenCause(at)
+	}
+	return s.clock.PassedCause(at) + plan.LatenessNote(s.mark.Delay(int64(s.clock)))
 }
 
 func (s *sender) endBlock() {
@@ -130,13 +147,22 @@ func forwardsIdentity(s *stages.Operator) bool {
 	return len(s.Next.Producers) > 0 && s.Next.Producers[0] != s.Node
 }
 
-// ref identifies a record of the task's block.
-func (s *sender) ref(record int32) recordRef {
-	if g := s.t.feeder; g != nil {
+// refPartition returns the recordRef.Partition of the records of a source task, and 0 in a later stage.
+func (t *task) refPartition() int64 {
+	if t.feeder != nil {
+		return 0
+	}
+	isOwn := func(r batch.Range) bool { return r.Partition == t.tc.Partition }
+	return 1 + int64(slices.IndexFunc(t.tc.Batch.Ranges, isOwn))
+}
+
+// ref identifies a record of the task's block. partition is the result of refPartition.
+func (t *task) ref(partition int64, record int32) recordRef {
+	if g := t.feeder; g != nil {
 		return g.refs[record]
 	}
-	r := &s.t.records[record]
-	return recordRef{Partition: s.partition, Offset: r.Offset, Timestamp: r.Timestamp}
+	r := &t.records[record]
+	return recordRef{Partition: partition, Offset: r.Offset, Timestamp: r.Timestamp}
 }
 
 // sendStep encodes the rows of one path for a sender.
@@ -145,6 +171,7 @@ type sendStep struct {
 	out        *sender
 	side, path int
 	updating   bool
+	canBeLate  bool
 	dropsLate  bool
 	orderKeys  *orderKeys
 
@@ -161,6 +188,7 @@ func newSend(at site, d *stages.Step) *sendStep {
 	in := d.Input
 	out := collectorOf(t, d.To, func() *sender { return newSender(t, d.To) })
 	s := &sendStep{site: at, out: out, side: in.Side, path: out.paths, updating: d.Rows.Updating(), key: matchedKey(d.To.Node)}
+	s.canBeLate = d.Rows.CanBeLate
 	out.paths++
 	s.orderKeys = newOrderKeys(at, at.t.ordering.operators[d.To])
 	s.keys = f.columns(in.Key)
@@ -185,9 +213,9 @@ func (s *sendStep) run(sel []int32) []int32 {
 		var at int64
 		if s.times != nil {
 			at = s.times.Int[record]
-			if out.mark.Passed(at) {
+			if out.clock.Passed(at) {
 				if !s.dropsLate && !s.late.take(i) {
-					s.t.rejectLate(record, s.label, out.mark.Delay(at), out.mark.PassedCause(at))
+					s.t.rejectLate(record, s.label, out.clock.Delay(at), out.lateCause(at))
 				}
 				continue
 			}
@@ -209,7 +237,7 @@ func (s *sendStep) run(sel []int32) []int32 {
 			continue
 		}
 		if out.interval { // the join sorts its rows, so they need not wait for those of other paths
-			s.wire = vec.AppendRow(join.AppendDelta(s.wire[:0], s.side, at, nil), s.fields, int(i))
+			s.wire = vec.AppendRow(join.AppendDelta(s.wire[:0], s.side, at, out.mark.Passed(at), nil), s.fields, int(i))
 			if err := s.t.tc.Out[out.to.Slot].Add(l.keys, s.wire); err != nil {
 				out.failed = err
 			}
@@ -218,7 +246,9 @@ func (s *sendStep) run(sel []int32) []int32 {
 		}
 		s.wire = vec.AppendRow(s.wire[:0], s.order, int(i))
 		if out.forwards {
-			s.wire = out.ref(record).Append(s.wire)
+			ref := s.t.ref(out.partition, record)
+			ref.HasWaited = !s.canBeLate || s.t.hasWaited
+			s.wire = ref.Append(s.wire)
 			if s.times != nil {
 				s.wire = binary.AppendVarint(s.wire, at)
 			}

@@ -250,7 +250,10 @@ func (s *shuffleStage) readFields(side int, b []byte) (err error) {
 
 // readForwarded starts a row from one that is forwarded, and returns its event time if it has one.
 func (s *shuffleStage) readForwarded(b []byte) (at int64, err error) {
-	if b, err = s.ref.Read(b); err == nil && s.timed {
+	if b, err = s.ref.Read(b); err == nil {
+		err = s.expect(s.ref.HasWaited)
+	}
+	if err == nil && s.timed {
 		at, b, err = readVarint(b)
 	}
 	if err == nil && s.carries {

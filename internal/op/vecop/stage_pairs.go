@@ -60,11 +60,21 @@ func (s *pairStage) Row(key, b []byte) error {
 			j.Rows[side] = nil
 		}
 	}
-	return s.Pair(b[:len(key)], j.Rows[0], j.Rows[1], j.Time)
+	return s.addPair(b[:len(key)], j.Rows[0], j.Rows[1], j.Time, !j.CanBeLate)
 }
 
 // Pair implements plan.PairTask.
 func (s *pairStage) Pair(key, left, right []byte, time int64) error {
+	return s.addPair(key, left, right, time, true)
+}
+
+// addPair adds a result to the block. A pair of rows that were on time counts as having waited.
+func (s *pairStage) addPair(key, left, right []byte, time int64, hasWaited bool) error {
+	if s.t.startsOtherKind(hasWaited) {
+		if err := s.t.switchKind(s.runBlock); err != nil {
+			return err
+		}
+	}
 	s.sides[0].add(left)
 	s.sides[1].add(right)
 	s.times = append(s.times, time)

@@ -41,6 +41,11 @@ type task struct {
 	orderedPaths int64 // the number of its orderKeys
 	rangeIndex   int   // of a source task that has any
 
+	// hasWaited says that the rows of the block have waited for the watermark, in a stage whose other rows can be late.
+	hasWaited bool
+	// readMarks has a function for each step that keeps a watermark, which reads it again after a change of hasWaited.
+	readMarks []func()
+
 	tc       *plan.TaskContext
 	ctx      scalar.Context
 	unusable error // set by a step that cannot run or continue in this batch
@@ -92,17 +97,10 @@ func (c compiler) newTask(s *stages.Stage) *task {
 	return t
 }
 
-// watermark returns the watermark by which the task's rows are late for an operator that works in event time.
-func (t *task) watermark(of *stages.Operator) plan.Watermark {
-	if !t.stage.CanBeLate {
-		return plan.NoWatermark
-	}
-	return t.tc.Watermark(of.TimeSources)
-}
-
 // Begin implements plan.Task.
 func (t *task) Begin(tc *plan.TaskContext) error {
 	t.tc, t.unusable = tc, nil
+	t.hasWaited = false
 	t.ctx = scalar.Context{Batch: tc.Batch, Partition: tc.Partition, Errs: t.ctx.Errs[:0], Built: t.ctx.Built, Meter: tc.Meter}
 	if t.input != nil {
 		t.input.begin(tc)

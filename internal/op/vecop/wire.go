@@ -45,10 +45,14 @@ type recordRef struct {
 	Partition int64 // 1 + the index in the batch's ranges
 	Offset    int64
 	Timestamp int64 // that of the record
+	HasWaited bool  // the row has waited for the watermark, so it is never late
 }
 
 // Append appends the reference.
 func (r recordRef) Append(dst []byte) []byte {
+	if r.HasWaited {
+		r.Partition = ^r.Partition
+	}
 	dst = binary.AppendVarint(dst, r.Partition)
 	dst = binary.AppendVarint(dst, r.Offset)
 	return binary.AppendVarint(dst, r.Timestamp)
@@ -61,6 +65,10 @@ func (r *recordRef) Read(b []byte) (rest []byte, err error) {
 	}
 	if err == nil {
 		r.Timestamp, b, err = readVarint(b)
+	}
+	r.HasWaited = r.Partition < 0
+	if r.HasWaited {
+		r.Partition = ^r.Partition
 	}
 	return b, err
 }

@@ -36,7 +36,11 @@ type TrimmedState struct {
 // trimmedStates returns the states that have a cutoff.
 func trimmedStates(p *plan.Plan) (all []TrimmedState) {
 	for _, e := range p.Exchanges {
-		if st := e.OwnState(); st != nil && st.AsOf != nil && st.AsOf.Keep > 0 {
+		switch st := e.OwnState(); {
+		case st == nil:
+		case st.Lags:
+			all = append(all, TrimmedState{State: st})
+		case st.AsOf != nil && st.AsOf.Keep > 0:
 			all = append(all, TrimmedState{st, hasDelayedReader(p, st.AsOf.Table)})
 		}
 	}
@@ -128,7 +132,7 @@ func (p *Program) cutoffsIn(before *watermark.Times) plan.Cutoffs {
 	}
 	cutoffs := maps.Clone(before.Cutoffs)
 	for _, st := range p.Trimmed {
-		if _, stored := cutoffs[st.Schema.Name]; stored && !st.delayed {
+		if _, stored := cutoffs[st.Schema.Name]; stored && st.AsOf != nil && !st.delayed {
 			cutoffs[st.Schema.Name] = cutoffs.Next(st.Schema.Name, st.AsOf, before.Marks)
 		}
 	}
@@ -168,7 +172,12 @@ func (p *Program) withCutoffs(before, after *watermark.Times) *watermark.Times {
 	complete := *after
 	complete.Cutoffs = p.withoutTrimmed(before.Cutoffs)
 	for _, st := range p.Trimmed {
-		complete.Cutoffs[st.Schema.Name] = before.Cutoffs.Next(st.Schema.Name, st.AsOf, before.Marks)
+		switch {
+		case st.AsOf != nil:
+			complete.Cutoffs[st.Schema.Name] = before.Cutoffs.Next(st.Schema.Name, st.AsOf, before.Marks)
+		case st.Lag > 0: // otherwise the watermark says the same
+			complete.Cutoffs[st.Schema.Name] = before.Clock(st.State)
+		}
 	}
 	return &complete
 }

@@ -59,7 +59,7 @@ func (j *Job) clockOf(st *plan.State, before *watermark.Times) int64 {
 	if st.Clock == plan.ClockRead {
 		return j.ReadThrough
 	}
-	return before.Least(st.TimeSources)
+	return before.Clock(st)
 }
 
 func (j *Job) showPeeks(shards []shardOutput) {

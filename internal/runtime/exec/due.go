@@ -57,7 +57,7 @@ func (p *planner) timersDue(head compute.Head, state timing.State) time.Time {
 			continue
 		}
 		wake, known := head.Wakes.Of(st.Schema.Name)
-		if !known || st.Clock == plan.ClockEvent && wake <= head.Times.Least(st.TimeSources) {
+		if !known || st.Clock == plan.ClockEvent && wake <= head.Times.Clock(st) {
 			return timing.AtOnce
 		}
 		if st.Clock == plan.ClockBatch && wake <= st.BatchClock(time.Unix(0, wake), state.HeldClocks) {
@@ -138,7 +138,7 @@ func (p *planner) dueBy(ctx context.Context, t *watermark.Times, now time.Time, 
 	for st := range p.program.WithTimers(head.Wakes) {
 		name, clock := st.Schema.Name, st.BatchClock(now, held)
 		if st.Clock == plan.ClockEvent {
-			clock = t.Least(st.TimeSources)
+			clock = t.Clock(st)
 		}
 		if wake, known := head.Wakes.Of(name); known && wake > clock || !p.startsBatches(st) {
 			continue
@@ -207,7 +207,7 @@ func (p *planner) reached(ends map[batch.Partition]int64) bool {
 		return false
 	}
 	for st := range p.program.WithTimers(head.Wakes) {
-		clock := at.Least(st.TimeSources)
+		clock := at.Clock(st)
 		if pauseOf(st) > 0 {
 			clock = when.UnixNano()
 		} else if st.Clock != plan.ClockEvent {

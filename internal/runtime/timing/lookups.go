@@ -37,6 +37,6 @@ func TimedBefore(p *plan.Plan, lookup int) (timed []*plan.State) {
 // of the states. before and after are the times around the batch, and waits is what it leaves.
 func MakesDue(states []*plan.State, before, after *watermark.Times, waits Waits) bool {
 	return slices.ContainsFunc(states, func(st *plan.State) bool {
-		return after.Least(st.TimeSources) > before.Least(st.TimeSources) && waits.isReached(st, after)
+		return after.Clock(st) > before.Clock(st) && waits.isReached(st, after)
 	})
 }

@@ -57,7 +57,7 @@ func (w Waits) mayBeDue(t *watermark.Times) bool {
 
 func (w Waits) isReached(st *plan.State, t *watermark.Times) bool {
 	until := w.Until(st)
-	return until < Unknown && until <= t.Least(st.TimeSources)
+	return until < Unknown && until <= t.Clock(st)
 }
 
 // first returns the lowest watermark that anything waits for from the source with the given index.

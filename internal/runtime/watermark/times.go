@@ -19,7 +19,7 @@ type Times struct {
 	Parts Parts
 	// Marks holds the watermark of each source, by index in Plan.Sources; txstate.NoTime where there is none.
 	Marks []int64
-	// Cutoffs says how far the states of as-of lookups have been trimmed. Next leaves it unchanged.
+	// Cutoffs says how far states have been trimmed. Next leaves it unchanged.
 	Cutoffs plan.Cutoffs
 	// Held lists the watermarks that the batch has limited. They may be behind what Parts allows.
 	Held []batch.HeldWatermark
@@ -100,7 +100,7 @@ func (t *Times) AllIdle(p *plan.Plan) *Times { return t.afterEmptyBatch(p, nil) 
 
 // afterEmptyBatch returns the times that a batch without data leaves. lowest is as for raise.
 func (t *Times) afterEmptyBatch(p *plan.Plan, lowest map[string]int64) *Times {
-	n := &Times{Parts: t.Parts, Marks: slices.Clone(t.Marks), absent: t.absent, timed: t.timedSources(p)}
+	n := &Times{Parts: t.Parts, Marks: slices.Clone(t.Marks), Cutoffs: t.Cutoffs, absent: t.absent, timed: t.timedSources(p)}
 	n.Follow(p, n.raise(p, lowest))
 	return n
 }
@@ -185,6 +185,9 @@ func (t *Times) Least(sources []int) int64 {
 	}
 	return m
 }
+
+// Clock returns the event time up to which the timers of a state fire.
+func (t *Times) Clock(st *plan.State) int64 { return int64(t.Cutoffs.Clock(st, t.Marks)) }
 
 // Holder returns the partition that decides a source's watermark: the earliest that is not idle, or else the latest.
 // It has no topic if the source has no partition.

@@ -58,12 +58,26 @@ func TestAFilledLookupInAQuietTableRepeatsNoAlert(t *testing.T) {
 				send("c")
 				expect(t, "alerts before the edit", out.devices(t), []string{"a", "b"})
 				s.stop()
-				in.send(0, "late", began) // the table's watermark must not fall back after the fill
+				in.send(0, "late", began)
 				s.edit(func() *engine.Pipeline { return declare(true, engine.WithMigration(c.migration)) })
 				send("d")
-				expect(t, "alerts", out.devices(t), []string{"a", "b", "c"})
+				expect(t, "alerts", out.devices(t), []string{"a", "b", "c", "late"})
+				s.expectRisingWatermarks()
 			})
 		})
+	}
+}
+
+// expectRisingWatermarks fails the test if a batch or a migration has lowered a watermark.
+func (s *service) expectRisingWatermarks() {
+	highest := map[string]int64{}
+	for _, e := range s.entries() {
+		for _, w := range e.Watermarks {
+			if was, isKnown := highest[w.Source]; isKnown && w.Time < was {
+				s.t.Errorf("txid %d lowers the watermark of %s", e.Txid, w.Source)
+			}
+			highest[w.Source] = w.Time
+		}
 	}
 }
 

@@ -393,7 +393,6 @@ func (s *aggregateStep) checkResults(c *typeChecker) {
 		s.checkHidden(c)
 	}
 	if a.Late != nil {
-		c.checkLateness(s.stepDecl, a.Late)
 		c.consumers(s.late, c.Builder.AfterShuffle(a.Late, "", nil), s.visiting())
 	}
 	switch e := c.Builder.After(a, a.NewResults()); {

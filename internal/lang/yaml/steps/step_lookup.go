@@ -286,7 +286,6 @@ func (s *lookupStep) checkResults(c *typeChecker) {
 		}
 		l.KeyPairs = s.keyPairs(key)
 		if s.asOf == nil {
-			c.checkLateness(s.stepDecl, l)
 			s.warnOfStaleness(c)
 		}
 	}

@@ -33,10 +33,7 @@ func (s *forwardStep) send(c *typeChecker, p *path, end rel.Exit) *rel.Input {
 	return c.PartitionBy(c.operators[s.stepDecl], s.by, p.Env, end)
 }
 
-func (s *forwardStep) checkResults(c *typeChecker) {
-	c.checkLateness(s.stepDecl, c.operators[s.stepDecl])
-	s.continueWith(c)
-}
+func (s *forwardStep) checkResults(c *typeChecker) { s.continueWith(c) }
 
 // continueWith checks the steps after the operator, which adds the given fields to the rows.
 func (s *forwardStep) continueWith(c *typeChecker, added ...types.Field) {
@@ -46,14 +43,6 @@ func (s *forwardStep) continueWith(c *typeChecker, added ...types.Field) {
 // describeTasks describes the step for people, with the tasks that take its rows.
 func (s *forwardStep) describeTasks(x *stages.Operator, tasks string) string {
 	return pipeline.DescribeStateless(x, s.op.text(), tasks)
-}
-
-// checkLateness checks that the rows which a step forwards can keep their event times.
-func (c *typeChecker) checkLateness(st *stepDecl, op rel.Operator) {
-	if c.Builder.MixesLateness(op) {
-		c.Add(st.at, "give them a "+st.name+" each, in two streams",
-			"rows from windows, which are never late, cannot be mixed with source rows in one %s", st.name)
-	}
 }
 
 func sortKind() stepKind {

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/lang/diag"
 	"github.com/tridentd/tridentd/internal/lang/setting"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -188,6 +189,9 @@ func (s *windowStep) check(c *typeChecker, p *path) {
 	if err := s.windows.CheckLateness(); err != nil {
 		c.Add(s.n.Get("allowed_lateness").KeyAt, "remove allowed_lateness", "%v", err)
 	}
+	if s.windows.HasLateness() {
+		s.checkWayOfLateRows(c, p)
+	}
 	if n := s.n.Get("early_results"); n != nil {
 		s.windows.Early = new(n.Duration)
 		if err := s.windows.CheckEarly(); err != nil {
@@ -199,6 +203,26 @@ func (s *windowStep) check(c *typeChecker, p *path) {
 	} else if late := s.lates[0]; late != nil {
 		c.Add(late.At, "", "nothing is late by batch time")
 	}
+}
+
+// checkWayOfLateRows refuses an allowed lateness if late rows cannot reach the windows.
+func (s *windowStep) checkWayOfLateRows(c *typeChecker, p *path) {
+	var step string
+	final := rel.FinalBefore(p.Node)
+	switch final.(type) {
+	case nil:
+		return
+	case *rel.Join:
+		step = "the join"
+	case *rel.Over:
+		step = "the step over"
+	default:
+		step = "the window"
+	}
+	c.Add(s.n.Get("allowed_lateness").KeyAt,
+		"remove allowed_lateness, and raise time.lateness of the sources instead, which delays the results by that long",
+		"allowed_lateness would correct nothing: %s in stream %s rejects late rows, because it cannot take back its results",
+		step, final.Base().Stream)
 }
 
 // shape reads the kind and the size of the windows. ok is false if a problem has been reported.

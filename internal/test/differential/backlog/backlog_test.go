@@ -33,7 +33,7 @@ func cases() uint64 {
 }
 
 // fixedSeeds are added to the default ones. They catch a former fault, or draw an option, that those miss.
-var fixedSeeds = []uint64{48, 73, 89}
+var fixedSeeds = []uint64{42, 48, 73, 89}
 
 func consecutive(from, n uint64) (all []uint64) {
 	for i := range n {

@@ -32,8 +32,8 @@ type stream struct {
 	tiesRace bool
 	// unordered means that an OVER window has passed on an open order. Validate names that step and no later one.
 	unordered bool
-	// mixed means that the stream has both records and results. YAML cannot forward those through an exchange.
-	mixed bool
+	// mayBeFinal means that some rows have passed an operator that may refuse an allowed lateness after it.
+	mayBeFinal bool
 	// forwarded means that some rows have passed an exchange. In YAML, an as-of lookup then makes them untimed: they
 	// lose their event time.
 	forwarded, untimed bool
@@ -186,12 +186,14 @@ func (c *chain) extend(s stream, n int) stream {
 		op := pick(c.r, operators...)
 		lacksOrder := op.needsOrder && s.order > timeOrder
 		lacksTime := op.needsTime && s.untimed || op.readsTime && s.retimed
-		lacksYAML := c.portable && (op.onlyGo || op.forwards && s.mixed || lacksTime)
+		lacksYAML := c.portable && (op.onlyGo || lacksTime)
 		if lacksOrder || lacksYAML {
 			continue
 		}
 		s.inexact = s.inexact || op.needsOrder && s.order != offsetOrder
+		mayBeFinal := s.mayBeFinal || op.needsTime || op.onlyGo
 		s = op.add(c, s)
+		s.mayBeFinal = mayBeFinal
 		if op.forwards {
 			s.forwarded = true
 			s.rows = settled(s.rows)
@@ -238,10 +240,11 @@ func (c *chain) merge(a, b stream) stream {
 		forwarded: a.forwarded || b.forwarded,
 		untimed:   a.untimed || b.untimed,
 		retimed:   a.retimed || b.retimed,
+
+		mayBeFinal: a.mayBeFinal || b.mayBeFinal,
 	}
 	if a.order != offsetOrder || b.order != offsetOrder {
 		s.order = mergedOrder
-		s.mixed = true
 	}
 	return s
 }

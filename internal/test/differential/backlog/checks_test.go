@@ -112,10 +112,7 @@ func (c *chain) observe(s stream, from string, key func(event) int64) (string, f
 		engine.Aggregate(engine.GroupBy(events, key), name, a)
 		return name
 	}
-	consumers := []string{"first", "last", "collect", "fold", "combine", "last_n", "min_by", "latest", "sink"}
-	if !c.portable || !s.mixed {
-		consumers = append(consumers, "dedup")
-	}
+	consumers := []string{"first", "last", "collect", "fold", "combine", "last_n", "min_by", "latest", "sink", "dedup"}
 	switch c.oneOf("consumer", consumers...) {
 	case "first":
 		return aggregate("first(v)", agg.FirstOf("v", valueOf)), first

@@ -69,7 +69,7 @@ func races(rows []row, key func(event) int64, ttl time.Duration) bool {
 // another that does, and each row that is dropped repeats one that has passed.
 func (c *chain) checkRepeats(s stream) {
 	rowsDiffer := len(groups(s.rows, whole)) == len(s.rows)
-	if s.inexact || s.untimed || c.portable && s.mixed || !rowsDiffer {
+	if s.inexact || s.untimed || !rowsDiffer {
 		return
 	}
 	c.drawn.note("racing dedup", true)

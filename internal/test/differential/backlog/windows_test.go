@@ -232,6 +232,9 @@ func (c *chain) checkCountWindows(s stream) {
 func (c *chain) checkPanes(s stream) {
 	shape, settings, split := c.windowShape()
 	lateness := seconds(pick[int64](c.r, 0, 1, 6))
+	if s.mayBeFinal {
+		lateness = 0
+	}
 	settings += fmt.Sprint(", allowed_lateness: ", lateness)
 	options := []engine.WindowOption{engine.AllowedLateness(lateness)}
 	if lateness == 0 || c.sometimes(2, "early results before late ones") {
