@@ -207,7 +207,6 @@ func (o *building) aggregate() rel.Operator {
 		}
 		a.Closes, a.Reach = o.n.Closes, o.n.Reach
 		a.WindowLabel = o.step
-		a.UniqueStarts = w.Gap > 0
 		if !o.n.ShowsOpen {
 			a.Emit = plan.EmitCloses
 			a.Windows.HidesOpen = gainsFromHiding(a)

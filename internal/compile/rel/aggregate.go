@@ -39,9 +39,6 @@ type Aggregate struct {
 	// must not be earlier. It is for tumbling windows in UTC. Reach is then plan.State.Reach.
 	Closes *time.Duration `json:",omitempty"`
 	Reach  time.Duration  `json:",omitempty"`
-	// UniqueStarts says that the plan identifies a session by its key and its start, as SQL does. The operator then
-	// refuses late rows that could give two sessions the same start.
-	UniqueStarts bool `json:"-"`
 	// OnlyFull leaves count windows of changing rows out of the results while they lack rows.
 	OnlyFull bool `json:",omitempty"`
 

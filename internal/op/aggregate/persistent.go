@@ -40,8 +40,6 @@ type Persistent struct {
 	Step string
 	// Late is called when a session operator is created, after the whole pipeline is known. nil means RejectLate.
 	Late func() LateRows
-	// UniqueStarts is keyedwindow.Session.UniqueStarts.
-	UniqueStarts bool
 }
 
 // Schemas returns the schema of the results and, for keyed windows, that of the state that holds the open windows.
@@ -115,7 +113,7 @@ func (a Persistent) operator(emit plan.Emit) plan.Operator {
 	}
 	return &keyedwindow.Session{
 		Aggregate: a.Aggregate, Step: a.Step, Gap: shape.Size(), Retention: retention, ByBatch: shape.BatchTime(),
-		Emit: emit, SendLate: late == ForwardLate, DropLate: late == DropLate, UniqueStarts: a.UniqueStarts,
+		Emit: emit, SendLate: late == ForwardLate, DropLate: late == DropLate,
 		HidesOpen: a.HidesOpen, AllowedLateness: int64(a.Windows.AllowedLateness),
 	}
 }

@@ -23,8 +23,9 @@ func AppendSessionTime(dst []byte, at int64, late []byte) []byte {
 // accumulators for each of those sessions. An insert can merge two sessions and a retraction can split one. Either moves
 // the rows of the smaller part.
 //
-// A change is late if the session that its row would form alone would have closed, and the row is earlier than all
-// rows of open sessions. So every row that an open session has can be retracted, and no row of a closed one is counted again.
+// A change is late if its row is earlier than all rows of open sessions, and either is before the end of a closed session, or
+// would form a session alone that would have closed. So every row that an open session has can be retracted, and no row of a
+// closed one is counted again.
 type sessions struct {
 	keyedwindow.Output
 	gap, retention int64
@@ -38,6 +39,7 @@ type sessions struct {
 	timings keyedwindow.Timings
 	// rows counts the time and the arguments of each row. open has the sessions by start, and accumulators has their
 	// aggregates by number. closed has the end and the start of the sessions whose results are retained.
+	// The last of those stays for at least a gap, with the value resultExpired once its result is gone.
 	rows, open, accumulators, closed opstate.Map
 	changed                          opstate.Marks // the starts of the open sessions that have no result in the output
 
@@ -156,6 +158,10 @@ func (o *sessions) apply() error {
 	if e, ok := o.rows.Front(); ok {
 		firstOpen = opstate.TimeOf(e.Key)
 	}
+	closedUntil := int64(math.MinInt64)
+	if e, ok := o.closed.Preceding(o.timeKey(math.MaxInt64)); ok {
+		closedUntil = opstate.TimeOf(e.Key)
+	}
 	defer o.late.flush(o.c, o.key)
 	for _, retracting := range [...]bool{false, true} {
 		for change := range o.c.Changes.All() {
@@ -168,7 +174,8 @@ func (o *sessions) apply() error {
 				return r.Err()
 			}
 			var err error
-			switch late := head.Lateness != Applied && at < firstOpen && o.timings.Closes(opstate.Plus(at, o.gap)); {
+			isInClosed := at < closedUntil || o.timings.Closes(opstate.Plus(at, o.gap))
+			switch late := head.Lateness != Applied && at < firstOpen && isInClosed; {
 			case late && retracting:
 				err = o.turnAway(head, change, at, fields)
 			case late || retracting != change.Retracts():
@@ -457,15 +464,25 @@ func (o *sessions) close() error {
 	return nil
 }
 
+// resultExpired is the value of an entry of sessions.closed whose result has been removed.
+var resultExpired = []byte{1}
+
 // expire removes the results whose retention has ended, and sets the timer for the next.
 func (o *sessions) expire() {
 	for e, ok := o.closed.Front(); ok; e, ok = o.closed.Front() {
 		end := opstate.TimeOf(e.Key)
-		o.head.wake = opstate.Plus(o.closingTime(end), o.retention)
-		if o.head.wake > o.c.Now {
+		if len(e.Value) == 0 {
+			o.head.wake = opstate.Plus(o.closingTime(end), o.retention)
+			if o.head.wake > o.c.Now {
+				return
+			}
+			o.c.Output.Expire(o.RowKey(opstate.TimeOf(e.Key[opstate.TimeSize:]), end, o.key))
+		}
+		o.head.wake = opstate.Plus(o.closingTime(end), o.gap)
+		if _, hasLater := o.closed.Following(e.Key); !hasLater && o.head.wake > o.c.Now {
+			o.closed.Set(e.Key, resultExpired)
 			return
 		}
-		o.c.Output.Expire(o.RowKey(opstate.TimeOf(e.Key[opstate.TimeSize:]), end, o.key))
 		o.closed.Delete(e.Key)
 	}
 	o.head.wake = math.MaxInt64

@@ -16,6 +16,7 @@
 //     indexedSessions. Their map has the end of each session as a key, and its start and content as the value. From
 //     semantics version 10, the bytes 0x81 0x00 precede all that if none of the open sessions has a row.
 //     With an allowed lateness, the bytes 0x82 0x00 and the varint Timings.NextEnd come first, if there is such an end.
+//     From semantics version 11, the bytes 0x83 0x00 and the varint Session.closedUntil can precede even those.
 //   - Count: varint number of rows so far, a list of open windows (varint start, content), and a list of runs of closed
 //     ones (varint first start, varint start after the last, varint batch time at which they expire). While a window
 //     has chunks, the varint window size follows.

@@ -114,6 +114,8 @@ func TestSessionIsAsSaid(t *testing.T) {
 		rows := map[string]string{}
 		var sent, late []string
 		now := int64(plan.NoWake)
+		// closedUntil is the end of the last closed session. A key that is new may have forgotten one.
+		closedUntil := now
 		id := byte('a')
 		take := func(at int64, name byte) {
 			joined := &naive{times: map[int64]int{}}
@@ -143,12 +145,17 @@ func TestSessionIsAsSaid(t *testing.T) {
 				name byte
 			}
 			var mayBeLate []one
+			if len(rows) == 0 && now != plan.NoWake {
+				closedUntil = now - rememberedGaps*gap
+			}
 			for range rapid.IntRange(0, 5).Draw(t, "values") {
 				v := one{rapid.Int64Range(-20, 20).Draw(t, "at"), id}
 				id++
 				d := Delta{Time: v.at, Cells: []byte{v.name}}
-				if v.at+gap <= now {
+				if v.at < now {
 					d.Origin = &Origin{Value: []byte{v.name}}
+				}
+				if v.at+gap <= now || v.at < closedUntil {
 					mayBeLate = append(mayBeLate, v)
 				} else {
 					take(v.at, v.name)
@@ -156,7 +163,11 @@ func TestSessionIsAsSaid(t *testing.T) {
 				deltas = append(deltas, AppendDelta(nil, &d))
 			}
 			for _, v := range mayBeLate {
-				if slices.ContainsFunc(open, func(s *naive) bool { start, end := s.span(gap); return v.at < end && start < v.at+gap }) {
+				takes := func(s *naive) bool {
+					start, end := s.span(gap)
+					return v.at < end && start < v.at+gap && v.at >= min(start, closedUntil)
+				}
+				if slices.ContainsFunc(open, takes) {
 					take(v.at, v.name)
 				} else {
 					late = append(late, string([]byte{v.name}))
@@ -166,6 +177,7 @@ func TestSessionIsAsSaid(t *testing.T) {
 			for _, s := range open {
 				if start, end := s.span(gap); end <= now {
 					sent = append(sent, fmt.Sprintf("%d-%d %q", start, end, s.text))
+					closedUntil = max(closedUntil, end)
 				} else {
 					still = append(still, s)
 				}

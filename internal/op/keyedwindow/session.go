@@ -17,8 +17,9 @@ import (
 
 // Session is the operator of session windows. Rows of a key that are less than Gap apart form one session, which lasts
 // from its first row until Gap after its last. It closes when the watermark is AllowedLateness past its end, after
-// the batch's own rows have been added. A row is late if the session that it would form alone would have closed, and no
-// open session takes it. Rows that cannot be late are added first, in task order, and then the others.
+// the batch's own rows have been added. A row is late if it is before the end of a closed session. It is also late if
+// the session that it would form alone would have closed, and no open session takes it. The other rows are added first, in task
+// order.
 //
 // Sessions that grow together are merged in the order of their times. That shows only in functions that depend on
 // order.
@@ -31,8 +32,6 @@ type Session struct {
 	Emit      plan.Emit `edit:"-"`
 	SendLate  bool      `edit:"-"` // late values are emitted instead of rejected
 	DropLate  bool      `edit:"-"` // late values are discarded, because another operator over the same values emits them
-	// UniqueStarts makes a value late that would extend an open session back to the start of a closed one, or beyond it.
-	UniqueStarts bool `edit:"-"`
 	// HidesOpen gives a session its row only when it closes. It excludes lists, a user's aggregate and EmitUpdates.
 	HidesOpen bool `edit:"-"`
 	// AllowedLateness is in nanoseconds. It excludes ByBatch and HidesOpen.
@@ -44,6 +43,8 @@ type Session struct {
 	hasNoOpenRows bool // none of the key's open sessions has a row
 
 	timings Timings
+	// closedUntil is a time after which none of the key's closed sessions ends. It stays notStored with ByBatch.
+	closedUntil int64
 
 	open    []session // of indexed sessions, only those that the batch needs
 	indexed indexedSessions
@@ -103,7 +104,7 @@ func (o *Session) Key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]b
 	if err := o.write(c, key); err != nil {
 		return nil, false, err
 	}
-	if len(o.open) == 0 && o.indexed.count == 0 && len(o.closed) == 0 {
+	if len(o.open) == 0 && o.indexed.count == 0 && len(o.closed) == 0 && o.forgetTime(o.closedUntil) <= c.Now {
 		return nil, false, nil
 	}
 	o.val = o.store(o.val[:0])
@@ -120,6 +121,9 @@ func (o *Session) place(c *plan.KeyContext, old []byte, deltas [][]byte, take fu
 			return err
 		}
 	}
+	if o.closedUntil == notStored && !o.ByBatch {
+		o.closedUntil = o.inferClosedUntil(c)
+	}
 	var blocks sessionBlocks
 	o.was = append(o.was[:0], o.open...)
 	o.late = o.late[:0]
@@ -132,7 +136,7 @@ func (o *Session) place(c *plan.KeyContext, old []byte, deltas [][]byte, take fu
 			d.Time = c.Now
 		}
 		o.open = blocks.seek(o.open, o.reach(&d))
-		if d.Origin != nil && o.timings.Closes(o.alone(d.Time)) {
+		if d.Origin != nil && (d.Time < o.closedUntil || o.timings.Closes(o.alone(d.Time))) {
 			o.late = append(o.late, d)
 		} else if err := take(d); err != nil {
 			return err
@@ -142,7 +146,7 @@ func (o *Session) place(c *plan.KeyContext, old []byte, deltas [][]byte, take fu
 	for _, d := range o.late {
 		o.open = blocks.seek(o.open, o.reach(&d))
 		from, to := o.touched(d.Time, d.Time)
-		if from == to || d.Time < o.open[from].start && !o.mayStartAt(c, d.Time) {
+		if from == to || d.Time < min(o.open[from].start, o.closedUntil) {
 			late = append(late, d)
 		} else if err := take(d); err != nil {
 			return err
@@ -201,10 +205,14 @@ func (d *Delta) Reject(c *plan.KeyContext, step string, gap int64, allowedLatene
 	if d.Origin.Partition.Topic != "" { // stages have none
 		from = &plan.Origin{Partition: d.Origin.Partition, Offset: d.Origin.Offset}
 	}
+	reason := "it may belong to a session that had closed"
+	if end := opstate.Plus(d.Time, gap); mark.Closed(end) {
+		reason = "the session that it would begin had ended at " + plan.TimeText(end)
+	}
 	c.Reject(plan.Rejected{
 		From: from, Kind: plan.RejectLate, Step: step, Timestamp: d.Origin.Timestamp, Key: slices.Clone(d.Origin.Key), Value: slices.Clone(d.Origin.Value),
-		Cause: fmt.Sprintf("row of %s at offset %d: the session that it would begin had ended at %s: event time %s, watermark %s",
-			d.Origin.Partition, d.Origin.Offset, plan.TimeText(opstate.Plus(d.Time, gap)), plan.TimeText(d.Time),
+		Cause: fmt.Sprintf("row of %s at offset %d: %s: event time %s, watermark %s",
+			d.Origin.Partition, d.Origin.Offset, reason, plan.TimeText(d.Time),
 			plan.TimeText(int64(mark))) + plan.LatenessNote(allowedLateness),
 		Delay: mark.Delay(d.Time),
 	})
@@ -339,9 +347,14 @@ func (o *Session) send(c *plan.KeyContext, r Row) error {
 
 // Wake implements plan.Operator.
 func (o *Session) Wake(val []byte) int64 {
+	closedUntil, val := cutClosedUntil(val)
 	nextEnd, val := cutNextEnd(val)
 	first := WakeFor(nextEnd)
-	r := enc.NewReader(bytes.TrimPrefix(val, noOpenRowsMark))
+	val = bytes.TrimPrefix(val, noOpenRowsMark)
+	if string(val) == noSessions {
+		return opstate.WakeAt(o.forgetTime(closedUntil))
+	}
+	r := enc.NewReader(val)
 	for range r.Count(1) {
 		r.Varint()
 		first = min(first, o.closingTime(r.Varint()))
@@ -366,6 +379,9 @@ func (o *Session) Retime(row plan.StoredRow, _ plan.Retimed) (val []byte, wake i
 }
 
 func (o *Session) store(dst []byte) []byte {
+	if o.closedUntil != notStored {
+		dst = binary.AppendVarint(append(dst, closedUntilMark...), o.closedUntil)
+	}
 	if o.AllowedLateness > 0 && o.timings.NextEnd != math.MaxInt64 {
 		dst = binary.AppendVarint(append(dst, nextEndMark...), o.timings.NextEnd)
 	}
@@ -396,6 +412,7 @@ func (o *Session) load(b []byte) error {
 	o.closed = o.closed[:0]
 	o.root = nil
 	o.indexed = indexedSessions{}
+	o.closedUntil, b = cutClosedUntil(b)
 	o.timings.NextEnd, b = cutNextEnd(b)
 	b, o.hasNoOpenRows = bytes.CutPrefix(b, noOpenRowsMark)
 	if b == nil {

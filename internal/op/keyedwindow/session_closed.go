@@ -1,8 +1,11 @@
 package keyedwindow
 
 import (
+	"bytes"
 	"cmp"
+	"math"
 	"slices"
+	"time"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/base/index"
@@ -14,27 +17,55 @@ import (
 // stored, so a change needs a new semantics version.
 const maxClosedSessions = 256
 
-// mayStartAt reports whether a value whose own session has ended may become the first of an open one.
-func (o *Session) mayStartAt(c *plan.KeyContext, t int64) bool {
-	if !o.UniqueStarts {
-		return true
+// notStored is the Session.closedUntil of a key whose value has none.
+const notStored = math.MinInt64
+
+// closedUntilMark begins a value that has a Session.closedUntil, which follows it. No encoder writes a number that way.
+var closedUntilMark = []byte{0x83, 0}
+
+// noSessions is the end of a value whose lists are empty.
+const noSessions = "\x00\x00"
+
+// cutClosedUntil returns the Session.closedUntil of a value, and the rest of that.
+func cutClosedUntil(val []byte) (closedUntil int64, rest []byte) {
+	rest, found := bytes.CutPrefix(val, closedUntilMark)
+	if !found {
+		return notStored, val
 	}
-	if o.dropTime(o.alone(t)) <= c.Now { // a session that has started there may be forgotten
-		return false
+	r := enc.NewReader(rest)
+	return r.Varint(), r.Rest()
+}
+
+// rememberedGaps is for how many gaps a key remembers its last closed session. A row can begin a session until it is one gap
+// behind the watermark, and another can extend that session backwards by a further gap.
+const rememberedGaps = 2
+
+func (o *Session) rememberedFor() int64 {
+	return min(o.Gap, math.MaxInt64/rememberedGaps) * rememberedGaps
+}
+
+// forgetTime returns the watermark at which a key without sessions is removed.
+func (o *Session) forgetTime(closedUntil int64) int64 {
+	if closedUntil == notStored {
+		return closedUntil
 	}
-	if slices.ContainsFunc(o.closed, func(s span) bool { return s.start >= t }) {
-		return false
-	}
-	if o.root == nil {
-		return true
-	}
-	o.further.Open(c.Index, closedMap, o.root)
-	for e := range o.further.From(o.endKey(o.alone(t))) {
-		if start := opstate.TimeOf(e.Key[opstate.TimeSize:]); start >= t {
-			return false
+	return opstate.Plus(o.closingTime(closedUntil), o.rememberedFor())
+}
+
+// inferClosedUntil returns the closedUntil of a key that has stored none. If the key lists no closed session, that is the
+// latest end of one that it may have forgotten.
+func (o *Session) inferClosedUntil(c *plan.KeyContext) int64 {
+	if o.root != nil {
+		o.further.Open(c.Index, closedMap, o.root)
+		if last, ok := o.further.Preceding(o.endKey(math.MaxInt64)); ok {
+			return opstate.TimeOf(last.Key)
 		}
 	}
-	return true
+	if len(o.closed) > 0 {
+		return o.closed[len(o.closed)-1].end
+	}
+	closing := plan.Watermark(c.Now).Less(time.Duration(o.AllowedLateness))
+	return max(int64(closing.Less(time.Duration(o.rememberedFor()))), notStored+1)
 }
 
 // expire removes the rows of the closed sessions whose retention has ended.
@@ -43,6 +74,9 @@ func (o *Session) expire(c *plan.KeyContext, key []byte) error {
 		return cmp.Or(cmp.Compare(a.end, b.end), cmp.Compare(a.start, b.start))
 	})
 	o.closed = slices.Compact(o.closed)
+	if len(o.closed) > 0 && !o.ByBatch {
+		o.closedUntil = max(o.closedUntil, o.closed[len(o.closed)-1].end)
+	}
 	if o.root != nil || len(o.closed) > maxClosedSessions && !o.inOneValue {
 		return o.expireInMap(c, key)
 	}

@@ -8,25 +8,26 @@ import (
 	"github.com/tridentd/tridentd/internal/op/optest"
 )
 
-func TestALateValueCannotRepeatTheStartOfAClosedSession(t *testing.T) {
+func TestAValueBeforeTheEndOfAClosedSessionIsLate(t *testing.T) {
 	const (
 		gap     = 10
 		forever = 1e9
 	)
-	// The times are relative to the start of the last closed session. The watermark is at 12, and a session is open from 5.
+	// The last closed session is from 0 to 10. The watermark is at 19, and a session is open from 12.
 	for name, c := range map[string]struct {
 		at, retention int64
 		isLate        bool
 	}{
-		"at its start":            {0, forever, true},
-		"before its start":        {-1, forever, true},
-		"after its start":         {1, forever, false},
-		"at a forgotten start":    {0, 2, true},
-		"after a forgotten start": {1, 2, false},
+		"at its start":                  {0, forever, true},
+		"before its start":              {-1, forever, true},
+		"before its end":                {9, forever, true},
+		"at its end":                    {10, forever, false},
+		"before the end of a forgotten": {9, 2, true},
+		"at the end of a forgotten":     {10, 2, false},
 	} {
 		for _, closed := range []int64{1, 2 * maxClosedSessions} {
 			t.Run(fmt.Sprintf("%s, of %d", name, closed), func(t *testing.T) {
-				op := &Session{Aggregate: lists, Gap: gap, Retention: c.retention, SendLate: true, UniqueStarts: true}
+				op := &Session{Aggregate: lists, Gap: gap, Retention: c.retention, SendLate: true}
 				k := optest.NewKey(t, op)
 				value := func(at int64) []byte {
 					return AppendDelta(nil, &Delta{Time: at, Cells: []byte("x"), Origin: &Origin{}})
@@ -36,10 +37,10 @@ func TestALateValueCannotRepeatTheStartOfAClosedSession(t *testing.T) {
 					earlier = append(earlier, value(-2*gap*i))
 				}
 				k.Run(-forever, earlier)
-				k.Run(12, nil)
-				k.Run(12, [][]byte{value(5)})
+				k.Run(19, nil)
+				k.Run(19, [][]byte{value(12)})
 
-				out := k.Run(12, [][]byte{value(c.at)})
+				out := k.Run(19, [][]byte{value(c.at)})
 				late := "emit " + string(AppendRow(nil, Row{Kind: Late, Start: c.at}))
 				if len(out) == 0 || slices.Contains(out, late) != c.isLate {
 					t.Errorf("got %q; want a late value: %t", out, c.isLate)

@@ -294,8 +294,7 @@ func Persistent(x *stages.Operator, a *rel.Aggregate) aggregate.Persistent {
 	}
 	return aggregate.Persistent{
 		State: a.State.Name, Key: types.StateColumns(a.Key), Values: a.ValueColumns(), Windows: a.Windows,
-		Emit: emit, TimeSources: x.TimeSources, Step: a.WindowLabel,
-		UniqueStarts: a.UniqueStarts, HidesOpen: x.HidesOpen,
+		Emit: emit, TimeSources: x.TimeSources, Step: a.WindowLabel, HidesOpen: x.HidesOpen,
 	}
 }
 

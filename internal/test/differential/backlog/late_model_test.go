@@ -34,12 +34,13 @@ const justEnded = "on_time or corrected"
 
 type lateModel struct {
 	lateWindows
-	watermark int64 // by which the next batch goes
-	previous  int64 // by which the last batch has gone
-	open      map[windowID][]int64
-	unsent    map[windowID]bool  // the open windows that have changed since their last result
-	quiet     map[windowID]int64 // by the result of pacer: the batch time until which early results are held back
-	rejected  int
+	watermark   int64 // by which the next batch goes
+	previous    int64 // by which the last batch has gone
+	open        map[windowID][]int64
+	unsent      map[windowID]bool  // the open windows that have changed since their last result
+	quiet       map[windowID]int64 // by the result of pacer: the batch time until which early results are held back
+	rejected    int
+	closedUntil map[int64]int64 // by key: the end of its last closed session
 
 	// shown has the latest result of each window, without the sessions that have been replaced.
 	shown map[windowID]pane
@@ -48,7 +49,7 @@ type lateModel struct {
 func newLateModel(w lateWindows) *lateModel {
 	return &lateModel{
 		lateWindows: w, open: map[windowID][]int64{}, unsent: map[windowID]bool{}, quiet: map[windowID]int64{},
-		shown: map[windowID]pane{},
+		shown: map[windowID]pane{}, closedUntil: map[int64]int64{},
 	}
 }
 
@@ -73,7 +74,7 @@ func (m *lateModel) add(r record) (changed []windowID) {
 		return changed
 	}
 	alone := windowID{r.K, r.At, r.At + m.Size}
-	if m.isClosed(alone.End) {
+	if m.isClosed(alone.End) || r.At < m.closedUntil[r.K] {
 		return nil
 	}
 	merged, values := alone, []int64{r.V}
@@ -157,6 +158,7 @@ func (m *lateModel) show(results map[windowID]pane, clock int64) {
 		case "early":
 			m.quiet[m.pacer(id)] = clock + m.Interval
 		case "final":
+			m.closedUntil[id.K] = max(m.closedUntil[id.K], id.End)
 			delete(m.open, id)
 		}
 	}
