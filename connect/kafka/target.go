@@ -130,7 +130,8 @@ func (t Target[T]) Headers(f func(T) []batch.Header) Target[T] { t.headers = f; 
 
 // Timestamp sets each record's timestamp; the zero time selects the batch timestamp. It is sent as it is, so a topic
 // that refuses it stops the pipeline. By default a record has the value's event time, or the batch timestamp if there
-// is none, or it is before 1970, too far in the future for the topic, or older than three quarters of its retention.
+// is none. A time that the topic would refuse, or that leaves less than a quarter of its retention, is moved to the
+// nearest one that does not.
 func (t Target[T]) Timestamp(f func(T) time.Time) Target[T] {
 	t.timestamp, t.cfg.ExactTimestamps = f, true
 	return t

@@ -95,7 +95,7 @@ func (s *Sink) checkTopic(rules topicRules, subject string, partitions int) []do
 		add(doctor.Error, batch.CodeBadRecord, "is compacted, and the sink's records have no key",
 			"set the sink's key, or set the topic's cleanup.policy to delete")
 	}
-	if rules.maxBehind < int64(math.MaxInt64/time.Millisecond) {
+	if s.cfg.ExactTimestamps && rules.maxBehind < int64(math.MaxInt64/time.Millisecond) {
 		add(doctor.Warn, batch.CodeBadRecord,
 			fmt.Sprintf("refuses timestamps that are more than %s old, so a backlog can stop the pipeline",
 				time.Duration(rules.maxBehind)*time.Millisecond),

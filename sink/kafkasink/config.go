@@ -42,8 +42,8 @@ type Config struct {
 	// TransactionTimeout is Kafka's transaction.timeout.ms, after which brokers abort an open transaction. It must not
 	// exceed their transaction.max.timeout.ms, and is doubled up to that limit for a batch that needs more time.
 	TransactionTimeout time.Duration
-	// ExactTimestamps sends every timestamp as it is. By default, the batch timestamp replaces one that is before 1970,
-	// too far in the future for the topic, or older than three quarters of the topic's retention.
+	// ExactTimestamps sends every timestamp as it is. By default, one that the topic would refuse, or that leaves
+	// less than a quarter of its retention, is moved to the nearest time that does not.
 	ExactTimestamps bool
 	// Keyless declares that no record has a key, so that Check reports a compacted topic, and such a topic stops the
 	// run instead of refusing every record.

@@ -193,48 +193,11 @@ func TestAQuietSinkFindsARecreatedTopic(t *testing.T) {
 	must(t, c.write(c.start(), 2, []byte("row")))
 }
 
-func TestTheBatchTimestampReplacesOneNearTheRetention(t *testing.T) {
-	for _, test := range []struct {
-		setting, value string
-		want           bool
-	}{
-		{"cleanup.policy", "delete", true},
-		{"cleanup.policy", "compact,delete", true},
-		{"cleanup.policy", "compact", false},
-		{"retention.ms", "-1", false},
-		{"retention.ms", "7500000", true},
-		{"retention.ms", "10800000", false},
-	} {
-		settings := map[string]string{"retention.ms": "3600000"}
-		settings[test.setting] = test.value
-		c := newChanging(configured(t, settings))
-		out := timed(-2*time.Hour, -time.Minute)
-		c.deliver(c.claimed(1), out)
-		records, err := c.Records(t.Context())
-		must(t, err)
-		isRecent := func(r sink.Record) bool { return r.Timestamp == out.Time.UnixMilli() }
-		if isRecent(records[0]) != test.want || isRecent(records[1]) || c.hasWarned("retention") {
-			t.Errorf("%v: the batch of %d has %+v", settings, out.Time.UnixMilli(), records)
-		}
-	}
-}
-
 func TestAnExactTimestampPastTheRetentionIsReported(t *testing.T) {
 	c := newChanging(configured(t, map[string]string{"retention.ms": "3600000"}))
 	c.cfg.ExactTimestamps = true
 	c.deliver(c.claimed(1), timed(0, -2*time.Hour))
 	if !c.hasWarned("past the topic's retention") {
 		t.Error("there is no warning")
-	}
-}
-
-func TestAnEventTimeBefore1970BecomesTheBatchTimestamp(t *testing.T) {
-	p := configured(t, nil)
-	out := timed(time.Until(time.Date(1960, 1, 1, 0, 0, 0, 0, time.UTC)))
-	p.deliver(p.claimed(1), out)
-	records, err := p.Records(t.Context())
-	must(t, err)
-	if got := time.UnixMilli(records[0].Timestamp); !got.Equal(out.Time) {
-		t.Errorf("the timestamp is %s, want %s", got, out.Time)
 	}
 }

@@ -72,6 +72,7 @@ func (s *Sink) produce(ctx context.Context, out *sink.Output, sent produced) err
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	s.txid = out.Txid
+	s.attemptedAt = time.Now()
 	client := s.client // a callback may outlive the sink's use of it
 	var mu sync.Mutex
 	var failed error // the error of the first record that failed
@@ -237,20 +238,18 @@ func (s *Sink) convert(ctx context.Context, rec *kgo.Record, r *sink.Record, bat
 	}
 }
 
-// timestamp returns the timestamp to send for a record whose Timestamp is own. The batch timestamp replaces an event time
-// that is too far ahead for the topic, such as the end of a window that is still open, or so old that the topic would soon
-// delete the record. It also replaces one before 1970, which brokers store, but on which Kafka Streams and Kafka Connect
-// fail.
+// timestamp returns the timestamp to send for a record whose Timestamp is own. A time that the topic would refuse, or
+// delete soon, is moved to the nearest one that it keeps. All such records of an attempt get the same bound, so their
+// timestamps stay in the order of their times.
 func (s *Sink) timestamp(ctx context.Context, topic string, own int64, batchTime time.Time) time.Time {
-	now := batchTime.UnixMilli()
-	switch {
-	case own == sink.NoTimestamp:
-		return batchTime
-	case s.cfg.ExactTimestamps:
-	case own < 0, own > now && s.rulesOf(ctx, topic).tooFarAhead(own, now):
-		return batchTime
-	case now-own >= shortestRetention.Milliseconds() && s.rulesOf(ctx, topic).expiresSoon(own, now):
-		return batchTime
+	if own == sink.NoTimestamp {
+		own = batchTime.UnixMilli()
+	} else if s.cfg.ExactTimestamps {
+		return time.UnixMilli(own)
+	}
+	now := s.attemptedAt.UnixMilli()
+	if own > now || own <= now-shortestRetention.Milliseconds() {
+		own = s.rulesOf(ctx, topic).clamp(own, now)
 	}
 	return time.UnixMilli(own)
 }

@@ -53,6 +53,7 @@ func (s *Sink) topicOf(r *sink.Record) string { return cmp.Or(r.Topic, s.cfg.Top
 func (s *Sink) checkRecords(ctx context.Context, out *sink.Output, limit int) (found refusals) {
 	fresh := false
 	index, now := -1, time.Now()
+	s.attemptedAt = now
 	s.expireRules(now)
 	for p, r := range out.All() {
 		index++

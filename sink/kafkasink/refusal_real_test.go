@@ -174,8 +174,6 @@ func TestFaultOfTheSinkRefusesNoRecord(t *testing.T) {
 	routed := configured(t, nil)
 	routed.cfg.Keyless, routed.cfg.Routed = true, true
 	stops(routed, sink.Record{Topic: p.name, Timestamp: sink.NoTimestamp, Value: []byte("none")})
-	// The batch timestamp is old, and the record has none of its own.
-	stops(configured(t, map[string]string{"message.timestamp.before.max.ms": "3600000"}), value("a"))
 }
 
 func TestNoRecordIsRefusedForAFormerSetting(t *testing.T) {

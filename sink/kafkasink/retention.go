@@ -9,21 +9,16 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
-// shortestRetention is the age below which a timestamp is not compared with the retention. Live output thus needs no
-// request for the topic's settings.
-const shortestRetention = time.Minute
+// shortestRetention is the age below which a timestamp is not compared with the topic's limits. Live output thus
+// needs no request for its settings.
+const shortestRetention = time.Second
 
 var retentionRemedy = phrase.Of("set the topic's message.timestamp.type to LogAppendTime, raise its retention.ms, or %s "+
 	"on the sink; the first and the last protect only the records that are written afterwards",
 	phrase.Set(phrase.Option("timestamp", "now()").InGo("kafka.Target.Timestamp with a function that returns the zero time")))
 
-// expiresSoon reports whether a record with this timestamp has less than a quarter of the topic's retention left.
-func (r topicRules) expiresSoon(timestamp, batchTime int64) bool {
-	return batchTime-timestamp > r.retention-r.retention/4
-}
-
 // checkRetention warns, once for each topic, if the brokers may delete a record with this timestamp at once. That takes
-// Config.ExactTimestamps, or a batch that is itself older than the retention.
+// Config.ExactTimestamps.
 func (s *Sink) checkRetention(ctx context.Context, topic string, timestamp time.Time) {
 	age := time.Since(timestamp)
 	if age < shortestRetention || s.pastRetention[topic] {

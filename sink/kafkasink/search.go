@@ -146,8 +146,8 @@ func (t *trial) refuse(ctx context.Context, r suspect, answer *kerr.Error) {
 	t.refused = append(t.refused, refusal{
 		index: r.index,
 		err:   t.topicFailure("sending to topic "+topic, topic, answer).At(r.from, r.Offset),
-		// The record is not at fault if the brokers refuse the batch timestamp, or require a key from a sink that never
-		// sets one.
+		// The record is not at fault if the brokers refuse a timestamp that the sink has chosen, or require a key from a
+		// sink that never sets one.
 		stops: errors.Is(answer, kerr.InvalidTimestamp) && t.sentTime(ctx, r) != r.Timestamp ||
 			errors.Is(answer, kerr.InvalidRecord) && t.cfg.Keyless && (rules.compacted || !rules.known),
 	})

@@ -51,6 +51,7 @@ type Sink struct {
 	// pieceBytes, if not 0, limits what is sent at once, because a topic has refused the client's full record batches.
 	pieceBytes    int
 	pastRetention map[string]bool // the topics that checkRetention has warned of
+	attemptedAt   time.Time       // when the sink last began to check or send a batch: see timestamp
 	unknownPolicy map[string]bool // the topics that warnOfUnknownPolicy has warned of
 
 	// connected is set once a claim or a batch has succeeded in this run, and sent once a batch has. See denied.

@@ -90,8 +90,13 @@ func (s *Sink) rulesOf(ctx context.Context, topic string) topicRules {
 	return rules
 }
 
-// tooFarAhead reports whether timestamp is so far after batchTime that the topic may refuse it. It leaves a margin of a
-// tenth of the limit, in case the broker's clock is behind ours.
-func (r topicRules) tooFarAhead(timestamp, batchTime int64) bool {
-	return timestamp > batchTime && timestamp-batchTime > r.maxAhead-r.maxAhead/10
+// clamp returns the nearest timestamp that the topic accepts at the time now, and then keeps for a quarter of its
+// retention. The margins allow for the time in transit, and for a broker's clock that differs from ours. The result is
+// never before 1970, because Kafka Streams and Kafka Connect fail on such records.
+func (r topicRules) clamp(timestamp, now int64) int64 {
+	if timestamp > now {
+		return now + min(timestamp-now, r.maxAhead-r.maxAhead/10)
+	}
+	maxAge := min(r.retention-r.retention/4, r.maxBehind/2)
+	return max(timestamp, now-maxAge, 0)
 }

@@ -3,6 +3,7 @@
 package kafkasink
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -55,30 +56,61 @@ func (p *topic) doctorReports(level doctor.Level, text string) {
 	}
 }
 
-func TestTimestampsTooFarAheadBecomeTheBatchTimestamp(t *testing.T) {
-	const day = 24 * time.Hour
-	sent := []time.Duration{-day, 30 * time.Minute, day}
-	for limit, want := range map[string][]time.Duration{
-		"":          {-day, 30 * time.Minute, 0},
-		"60000":     {-day, 0, 0},
-		"864000000": sent,
+func TestTimestampsAreMovedToTheNearestThatTheTopicKeeps(t *testing.T) {
+	const day, century = 24 * time.Hour, 100 * 365 * 24 * time.Hour
+	const before, after = "message.timestamp.before.max.ms", "message.timestamp.after.max.ms"
+	times := []time.Duration{-century, -30 * day, -day, -40 * time.Second, 30 * time.Minute, day}
+	epoch := time.Until(time.Unix(0, 0))
+	for _, test := range []struct {
+		settings       map[string]string
+		floor, ceiling time.Duration
+	}{
+		{map[string]string{"retention.ms": "604800000"}, -126 * time.Hour, 54 * time.Minute},
+		{map[string]string{"retention.ms": "3600000", "cleanup.policy": "compact,delete"}, -45 * time.Minute, 54 * time.Minute},
+		{map[string]string{"retention.ms": "3600000", "cleanup.policy": "compact"}, epoch, 54 * time.Minute},
+		{map[string]string{"retention.ms": "-1", after: "864000000"}, epoch, day},
+		{map[string]string{"retention.ms": "3600000", before: "36000000"}, -45 * time.Minute, 54 * time.Minute},
+		{map[string]string{before: "36000", after: "60000"}, -18 * time.Second, 54 * time.Second},
 	} {
-		settings := map[string]string{}
-		if limit != "" {
-			settings["message.timestamp.after.max.ms"] = limit
-		}
-		p, out := configured(t, settings), timed(sent...)
-		p.deliver(p.claimed(1), out)
-		recs, err := p.Records(t.Context())
+		test.settings["cleanup.policy"] = cmp.Or(test.settings["cleanup.policy"], "delete")
+		c := newChanging(configured(t, test.settings))
+		out := timed(times...)
+		began := out.Time
+		out.Time = began.Add(-10 * day) // the batch was recorded before an outage
+		c.deliver(c.claimed(1), out)
+		took := time.Since(began)
+		records, err := c.Records(t.Context())
 		must(t, err)
-		var got []time.Duration
-		for _, r := range recs {
-			got = append(got, time.UnixMilli(r.Timestamp).Sub(out.Time))
+		if len(records) != len(times) || c.hasWarned("retention") {
+			t.Fatalf("%v: a warning, or other records than were sent: %+v", test.settings, records)
 		}
-		if !slices.Equal(got, want) {
-			t.Errorf("limit %q: timestamps %v from the batch's, want %v", limit, got, want)
+		for i, r := range records {
+			got := time.UnixMilli(r.Timestamp).Sub(began)
+			want := min(max(times[i], test.floor), test.ceiling)
+			isRight := got == want
+			if want == epoch {
+				isRight = r.Timestamp == 0
+			} else if want != times[i] { // the bound is relative to the time of the attempt
+				isRight = want <= got && got <= want+took
+			}
+			if !isRight || i > 0 && r.Timestamp < records[i-1].Timestamp {
+				t.Errorf("%v: the time %s has the timestamp %s, want %s", test.settings, times[i], got, want)
+			}
 		}
 	}
+}
+
+func TestAnOldBatchTimestampIsRaised(t *testing.T) {
+	t.Parallel()
+	inBothModes(t, func(t *testing.T, plain bool) {
+		p := configured(t, map[string]string{"message.timestamp.before.max.ms": "3600000"})
+		p.screens(p.screener(plain), output(1, 1, value("a")))
+		records, err := p.Records(t.Context())
+		must(t, err)
+		if age := time.Since(time.UnixMilli(records[0].Timestamp)); age < 30*time.Minute || age > time.Hour {
+			t.Errorf("the record is %s old", age)
+		}
+	})
 }
 
 func TestRefusedTimestampsArePermanent(t *testing.T) {
@@ -87,6 +119,7 @@ func TestRefusedTimestampsArePermanent(t *testing.T) {
 	p.refuses(timed(24*time.Hour), "message.timestamp.after.max.ms")
 
 	p = configured(t, map[string]string{"message.timestamp.before.max.ms": "3600000"})
+	p.cfg.ExactTimestamps = true
 	p.refuses(timed(-24*time.Hour), "message.timestamp.before.max.ms")
 	p.doctorReports(doctor.Warn, "more than 1h0m0s old")
 }
