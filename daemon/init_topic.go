@@ -85,10 +85,13 @@ func (f *initFlags) sampleTopic(ctx context.Context, p *starter.Pipeline) error 
 	return err
 }
 
-// connectionFromEnv returns connection settings of the form ${NAME}, for the brokers and for each TLS or SASL variable
-// that is set. The variables are those of kafka.FromEnv.
+// connectionFromEnv returns connection settings of the form ${NAME}, for the brokers and for each variable of the
+// client id, TLS or SASL that is set. The variables are those of kafka.FromEnv.
 func connectionFromEnv() []starter.Setting {
 	settings := []starter.Setting{{Name: "brokers", Values: []string{"${KAFKA_BROKERS}"}, List: true}}
+	if os.Getenv("KAFKA_CLIENT_ID") != "" {
+		settings = append(settings, starter.Setting{Name: "client_id", Values: []string{"${KAFKA_CLIENT_ID}"}})
+	}
 	for _, group := range [][]string{
 		{"tls", "", "ca_file", "cert_file", "key_file", "server_name"},
 		{

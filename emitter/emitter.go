@@ -41,6 +41,9 @@ type Status struct {
 	Oldest int64
 	// Err is the reason why the partition cannot be read at the moment, or nil.
 	Err error
+	// Throttled says why the source delays the partition's records although it is healthy, as under a quota, or is nil.
+	// Such a partition is not AtEnd.
+	Throttled error
 	// Dormant is true if the partition belongs to a sequence of partitions and is not the one being read: it has been
 	// read to its end, or waits for its turn. A dormant partition does not hold the watermark back.
 	Dormant bool

@@ -142,6 +142,12 @@ func (c *Cluster) SASL(s SASL) *Cluster {
 	return c.with(func(cfg *kafka.Config) { cfg.SASL = s })
 }
 
+// ClientID sets the name under which brokers log the client's requests and apply quotas (client.id). The default is
+// "tridentd", so all pipelines that keep it share one quota.
+func (c *Cluster) ClientID(id string) *Cluster {
+	return c.with(func(cfg *kafka.Config) { cfg.ClientID = id })
+}
+
 // Rack names the client's rack or availability zone. Brokers with a replica selector then redirect the fetches of
 // sources to a replica in it.
 func (c *Cluster) Rack(rack string) *Cluster {

@@ -297,12 +297,13 @@ func (e *Emitter) Status() []emitter.Status {
 		p := e.partitions[id]
 		p.mu.Lock()
 		err := p.trouble(now)
-		plannable := err == nil && !e.awaitsAdmission.Load()
+		plannable := err == nil && p.throttled.cause == nil && !e.awaitsAdmission.Load()
+		end := p.end(e.cfg.Isolation)
 		out[i] = emitter.Status{
-			Partition: id, End: p.end(e.cfg.Isolation), LogEnd: p.hw, Start: p.logStart,
+			Partition: id, End: end, LogEnd: max(p.hw, end), Start: p.logStart,
 			AtEnd:  plannable && p.answered && p.buf.ahead == 0 && p.buf.planned == p.buf.next && p.buf.next >= p.hw,
 			Oldest: p.buf.oldest(),
-			Err:    err,
+			Err:    err, Throttled: p.throttled.cause,
 		}
 		p.mu.Unlock()
 	}

@@ -71,5 +71,8 @@ func (e *Emitter) send(ctx context.Context, to *kgo.Broker, req kmsg.Request, wa
 		return nil, err
 	}
 	resp := kresp.(*kmsg.FetchResponse)
+	if resp.ThrottleMillis > 0 && resp.ErrorCode == 0 && len(resp.Topics) == 0 {
+		return resp, errThrottled
+	}
 	return resp, kerr.ErrorForCode(resp.ErrorCode)
 }

@@ -35,6 +35,7 @@ type fetcher struct {
 	probeAt time.Time // the earliest time of the next probe; see probeIn
 	// handOver is set when partitions have returned from this replica to their leaders, whose fetchers must be woken.
 	handOver bool
+	warnedAt time.Time // when awaitQuota last logged a warning
 }
 
 // fetcherOf returns the fetcher of a broker, and starts it if there is none. The caller holds e.mu.
@@ -264,6 +265,10 @@ func (f *fetcher) fetch(s survey) {
 	case incremental && endsSession(err):
 		f.session = session{}
 		return
+	case errors.Is(err, errThrottled):
+		f.session.advance(resp.SessionID)
+		f.awaitQuota(s.wants, time.Duration(resp.ThrottleMillis)*time.Millisecond)
+		return
 	case err != nil:
 		f.session.reset()
 		e.askMetadata()
@@ -367,10 +372,11 @@ func (f *fetcher) unchanged(w want) bool {
 		f.session.reset()
 		return false
 	}
-	if !w.current() || p.answered && p.err == nil {
+	if !w.current() || p.answered && p.err == nil && p.throttled.cause == nil {
 		return false
 	}
 	p.answered = true
+	p.throttled = throttling{}
 	p.clearError()
 	return true
 }
@@ -385,7 +391,8 @@ func (f *fetcher) take(w want, rp *kmsg.FetchResponseTopicPartition, b budget) b
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	news := !p.answered
+	news := !p.answered || p.throttled.cause != nil
+	p.throttled = throttling{}
 	if err == nil { // also if the records are discarded below, because a session reports each change only once
 		lso := rp.LastStableOffset
 		if lso < 0 { // the broker has no transactions

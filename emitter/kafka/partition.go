@@ -60,6 +60,8 @@ type partition struct {
 	hw       int64
 	logStart int64
 
+	throttled throttling
+
 	err      *batch.Error // why it can't be read at the moment
 	errSince time.Time
 	retryAt  time.Time
@@ -117,8 +119,11 @@ func (p *partition) rewind(next int64, epoch int32) {
 	p.answered = false
 }
 
-// end returns the offset after the last record that can be read. The caller holds p.mu.
+// end returns the offset after the last record that can be read, or -1 if it is not known. The caller holds p.mu.
 func (p *partition) end(isolation Isolation) int64 {
+	if p.throttled.cause != nil {
+		return p.throttled.end
+	}
 	if isolation == ReadCommitted {
 		return p.lso
 	}

@@ -120,6 +120,10 @@ func KafkaConnection(shared bool) []connector.Setting {
 	return append([]connector.Setting{
 		brokers,
 		{
+			Name: "client_id", Kind: connector.String, Default: "`" + kafka.DefaultClientID + "`",
+			Doc: "The name under which brokers log requests and apply quotas (`client.id`).",
+		},
+		{
 			Name: "tls", Kind: connector.Object, Doc: "Enables TLS. `tls: {}` trusts the system's CAs.",
 			Settings: []connector.Setting{
 				{Name: "enabled", Kind: connector.Bool, Default: "true", Doc: "`false` disables TLS."},
@@ -284,6 +288,7 @@ func kafkaCluster(c connector.Config) (cfg kafka.Config, from connector.Value, e
 			InsecureSkipVerify: tls.Get("insecure_skip_verify").Bool,
 		}
 	}
+	cfg.ClientID = firstSet(c.Get("client_id"), from.Get("client_id")).Text
 	cfg.Rack = firstSet(c.Get("rack"), from.Get("rack")).Text
 	sasl := firstSet(c.Get("sasl"), from.Get("sasl"))
 	cfg.SASL = kafka.SASL{

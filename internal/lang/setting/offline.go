@@ -65,7 +65,7 @@ func standIn(object, key string, inSink bool, cause error) (_ string, ok bool) {
 		return object + "://" + host, true
 	case key == "url", key == "token_url":
 		return "https://" + host, true
-	case object == "sasl" && (key == "client_id" || key == "scope"):
+	case key == "client_id", object == "sasl" && key == "scope":
 		return "unset", true
 	case object == "sasl" && key == "extensions":
 		return "unset=unset", true

@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -214,8 +215,8 @@ func (st *Status) addPartitions(x *exec.Executor, pl *plan.Plan, isPaused bool) 
 			if s.Err != nil {
 				st.Reasons = append(st.Reasons, pl.Speller().Sprintf("%s: %v", pl.NamePartition(s.Partition), s.Err))
 			}
-			if ps.Err == nil { // a lagging topic does not make the pipeline unready
-				ps.Err = x.Aligner.WhyWaiting(s.Partition)
+			if ps.Err == nil { // a throttled or lagging topic does not make the pipeline unready
+				ps.Err = cmp.Or(s.Throttled, x.Aligner.WhyWaiting(s.Partition))
 			}
 			st.Partitions = append(st.Partitions, ps)
 		}
