@@ -1,10 +1,10 @@
-// Package stamps keeps an older record from replacing a newer one in a table of latest rows, when a topic has the key in
-// several partitions. That happens to most keys when a topic gains partitions. A dedup that keeps the last row counts as
-// such a table.
+// Package stamps keeps an older record from replacing a newer one in a table of latest rows, when the key is in several
+// partitions or topics. That happens to most keys when a topic gains partitions. A dedup that keeps the last row counts
+// as such a table.
 //
 // Its exchange comes directly before that of the table, and forwards the deltas that are not overtaken. For each key it
 // stores a stamp: the partition of the current row, and the greatest timestamp that the key has had there. A record is
-// overtaken if it comes from another partition of that topic and has an earlier timestamp. The table therefore ends with
+// overtaken if it comes from another partition, of any topic, and has an earlier timestamp. The table therefore ends with
 // the last record of the partition that has the key's greatest timestamp, in whatever order the partitions are read.
 //
 // # Stored layout
@@ -139,7 +139,8 @@ func (s stamp) append(dst []byte) []byte {
 }
 
 func (s stamp) overtakes(from Origin, timestamp int64) bool {
-	return from != s.origin && from.topic() == s.origin.topic() && timestamp < s.timestamp
+	isComparable := timestamp > 0 || from.topic() == s.origin.topic() // the records of a file have no timestamp
+	return from != s.origin && isComparable && timestamp < s.timestamp
 }
 
 type operator struct {

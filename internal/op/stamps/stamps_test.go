@@ -21,7 +21,9 @@ func TestWhichDeltasAreForwarded(t *testing.T) {
 		"older in the same partition": {[][]byte{delta("t", 0, 5, Sets, "row")}, true},
 		"older in another partition":  {[][]byte{delta("t", 1, 9, Sets, "row")}, false},
 		"equal in another partition":  {[][]byte{delta("t", 1, 10, Sets, "row")}, true},
-		"older in another topic":      {[][]byte{delta("u", 1, 5, Sets, "row")}, true},
+		"older in another topic":      {[][]byte{delta("u", 1, 5, Sets, "row")}, false},
+		"newer in another topic":      {[][]byte{delta("u", 0, 11, Sets, "row")}, true},
+		"of a file":                   {[][]byte{delta("a.csv", 0, 0, Sets, "row")}, true},
 		"spilled after a newer one":   {[][]byte{delta("t", 1, 11, Announces, ""), delta("t", 1, 0, Sets, "row")}, true},
 		"spilled after an older one":  {[][]byte{delta("t", 1, 9, Announces, ""), delta("t", 1, 0, Sets, "row")}, false},
 	} {
