@@ -117,6 +117,16 @@ type Filling interface {
 	Filling(limit Limit) bool
 }
 
+// Merging is an Emitter that can have the records of one key in several partitions, and keeps them in order if
+// Env.OrderMatters is set.
+type Merging interface {
+	// Merge takes all ranges that have just been planned for a batch, in partition order, and shortens or drops those
+	// whose records must wait for other partitions. The rest counts as unplanned again. It may read the ranges. If
+	// isMerged is true, a caller that cannot use all results must keep the first ones. If none remain, Ready receives a
+	// value when that may have changed.
+	Merge(ctx context.Context, ranges []batch.Range) (kept []batch.Range, isMerged bool, err error)
+}
+
 // Growing is an Emitter whose last record may be only partly written. Its Ends method assumes that the input is
 // complete and counts that record, which is what a bounded run needs.
 type Growing interface {

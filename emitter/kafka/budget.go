@@ -31,7 +31,8 @@ func (e *Emitter) maxBuffer() int64 { return max(e.cfg.MaxBuffer, e.reserve.byte
 // A partition with nothing to plan may exceed MaxBuffer by one record batch, so that big partitions do not starve it.
 // With many partitions this exception could exhaust memory, so it applies only while all unplanned records take less
 // than overdraft times MaxBuffer. Planned records do not count towards that limit, because the engine bounds them, and
-// may need to plan more before it acknowledges any.
+// may need to plan more before it acknowledges any. A merge that waits lifts that limit, because it can use none of the
+// buffered records until it has one of each partition.
 type budget struct {
 	e       *Emitter
 	share   int64 // how far a partition is read ahead
@@ -66,7 +67,7 @@ func (b budget) allowance(ahead int64) int64 {
 	if room := min(b.share-ahead, limit-buffered); room > 0 {
 		return room
 	}
-	if ahead == 0 && (buffered-b.planned)/overdraft < limit {
+	if ahead == 0 && ((buffered-b.planned)/overdraft < limit || b.e.merger.isWaiting.Load()) {
 		return 1
 	}
 	return 0

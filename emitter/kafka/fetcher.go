@@ -298,6 +298,9 @@ func (f *fetcher) fetch(s survey) {
 	} else {
 		f.wait = delay.Next(f.wait, minWait, maxWait)
 	}
+	if e.merger.isWaiting.Load() { // also an empty response can show that a partition has nothing to wait for
+		e.signal()
+	}
 }
 
 // pace follows a fetch that has brought news. It waits before the next one, unless there is a backlog. hasListed says

@@ -31,6 +31,7 @@ type query struct {
 
 type answer struct {
 	offset int64 // -1 if there is no record at or after the timestamp
+	time   int64 // the timestamp of the record at offset; -1 if there is none, or if the query had a special timestamp
 	err    error
 }
 
@@ -69,7 +70,7 @@ func (e *Emitter) listOffsets(ctx context.Context, broker int32, iso Isolation, 
 	for _, t := range kresp.(*kmsg.ListOffsetsResponse).Topics {
 		for _, p := range t.Partitions {
 			if i, ok := at[batch.Partition{Source: e.id, Topic: t.Topic, Number: p.Partition}]; ok {
-				out[i] = answer{offset: p.Offset, err: kerr.ErrorForCode(p.ErrorCode)}
+				out[i] = answer{offset: p.Offset, time: p.Timestamp, err: kerr.ErrorForCode(p.ErrorCode)}
 				if len(p.OldStyleOffsets) > 0 { // before Kafka 0.10.1
 					out[i].offset = p.OldStyleOffsets[0]
 				}

@@ -78,6 +78,7 @@ func (e *Emitter) retire(p *partition, err *batch.Error) bool {
 	delete(e.partitions, p.id)
 	e.sorted = slices.DeleteFunc(e.sorted, func(q *partition) bool { return q == p })
 	e.order = slices.DeleteFunc(e.order, func(id batch.Partition) bool { return id == p.id })
+	e.signal() // a merge may have waited for it
 	return true
 }
 

@@ -29,6 +29,7 @@ var scenarios = map[string]func(*testing.T, *cluster){
 	"TopicMissing":             topicMissing,
 	"TopicUnderPattern":        topicUnderPattern,
 	"IdlePartitions":           idlePartitionsCostNoTraffic,
+	"MovingKeys":               keysStayInOrderWhileATopicGrows,
 	"Starts":                   starts,
 	"Unlisted":                 unlisted,
 }

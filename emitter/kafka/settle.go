@@ -25,7 +25,9 @@ type unsettled struct {
 	logStart, logEnd       int64 // the log's current start offset and high watermark
 	end                    int64 // the end under the source's isolation
 	atTime                 int64 // the first offset of the start's timestamp, -1 if none
+	begins                 int64 // see partition
 	epochEnd               epochEnd
+	needsBeginning         bool
 	needsEnd, needsAtTime  bool
 	needsEpoch, needsCheck bool
 	replaced               bool // another leader has written the offset before next
@@ -41,6 +43,7 @@ func (e *Emitter) settle(ctx context.Context, leader int32, parts []*partition) 
 		u := &unsettled{
 			p: p, state: p.state, start: p.start, committed: p.committed,
 			next: p.buf.next, epoch: p.epoch, leaderEpoch: p.leaderEpoch,
+			needsBeginning: e.orderMatters && !p.hasListedBeginning,
 		}
 		verify := p.verify
 		p.mu.Unlock()
@@ -94,7 +97,7 @@ func (e *Emitter) settle(ctx context.Context, leader int32, parts []*partition) 
 
 // ask queries the leader for the offsets and epochs that each element of us needs, and stores them there.
 func (e *Emitter) ask(ctx context.Context, leader int32, us []*unsettled) {
-	offsets := func(iso Isolation, ts func(*unsettled) int64, needs func(*unsettled) bool, into func(*unsettled, int64)) {
+	offsets := func(iso Isolation, ts func(*unsettled) int64, needs func(*unsettled) bool, into func(*unsettled, answer)) {
 		var qs []query
 		var asked []*unsettled
 		for _, u := range us {
@@ -111,18 +114,24 @@ func (e *Emitter) ask(ctx context.Context, leader int32, us []*unsettled) {
 			if err != nil {
 				u.err = err
 			} else if u.err = as[i].err; u.err == nil {
-				into(u, as[i].offset)
+				into(u, as[i])
 			}
 		}
 	}
 	fixed := func(ts int64) func(*unsettled) int64 { return func(*unsettled) int64 { return ts } }
 	all := func(*unsettled) bool { return true }
 
-	offsets(ReadUncommitted, fixed(tsEarliest), all, func(u *unsettled, o int64) { u.logStart = o })
-	offsets(ReadUncommitted, fixed(tsLatest), func(u *unsettled) bool { return u.needsCheck }, func(u *unsettled, o int64) { u.logEnd = o })
-	offsets(e.cfg.Isolation, fixed(tsLatest), func(u *unsettled) bool { return u.needsEnd }, func(u *unsettled, o int64) { u.end = o })
+	offsets(ReadUncommitted, fixed(tsEarliest), all, func(u *unsettled, a answer) { u.logStart = a.offset })
+	offsets(ReadUncommitted, fixed(tsLatest), func(u *unsettled) bool { return u.needsCheck }, func(u *unsettled, a answer) { u.logEnd = a.offset })
+	offsets(e.cfg.Isolation, fixed(tsLatest), func(u *unsettled) bool { return u.needsEnd }, func(u *unsettled, a answer) { u.end = a.offset })
 	offsets(e.cfg.Isolation, func(u *unsettled) int64 { return u.start.at.UnixMilli() },
-		func(u *unsettled) bool { return u.needsAtTime }, func(u *unsettled, o int64) { u.atTime = o })
+		func(u *unsettled) bool { return u.needsAtTime }, func(u *unsettled, a answer) { u.atTime = a.offset })
+	offsets(ReadUncommitted, fixed(0), func(u *unsettled) bool { return u.needsBeginning }, func(u *unsettled, a answer) {
+		u.begins = e.now().UnixMilli()
+		if a.offset >= 0 {
+			u.begins = min(a.time, u.begins)
+		}
+	})
 
 	var qs []query
 	var asked []*unsettled
@@ -208,6 +217,10 @@ func (u *unsettled) apply() (batch.Position, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.clearError()
+	if u.needsBeginning {
+		p.begins = u.begins
+		p.hasListedBeginning = true
+	}
 	if p.state == admitted {
 		if u.state == admitted && p.leaderEpoch == u.leaderEpoch {
 			p.verify = false

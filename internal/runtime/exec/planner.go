@@ -367,7 +367,12 @@ func (p *planner) choose(ctx context.Context, b *batch.Batch) (bool, error) {
 		b.Ranges, limit = nil, lower
 		p.chooseRanges(b, limit, records)
 	}
-	p.leaveOutRanges(b)
+	merged, waits, err := p.mergeRanges(ctx, b)
+	if err != nil || waits {
+		b.Ranges = nil
+		return false, err
+	}
+	p.leaveOutRanges(b, merged)
 	p.perRange = limit.Bytes
 	if err := p.aligner().chooseAligned(ctx, b, limit); err != nil {
 		return false, err

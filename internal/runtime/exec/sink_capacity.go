@@ -14,8 +14,8 @@ import (
 
 // leaveOutRanges removes ranges from a batch that has more of them than it may have records, as with a backlog of many
 // small files. Each source keeps its share. It lists their partitions in p.leftOut, because the emitters count those
-// ranges as planned.
-func (p *planner) leaveOutRanges(b *batch.Batch) {
+// ranges as planned. merged has the sources whose ranges must keep their order.
+func (p *planner) leaveOutRanges(b *batch.Batch, merged []string) {
 	all := int64(len(b.Ranges))
 	if all <= p.forTargets {
 		return
@@ -31,7 +31,9 @@ func (p *planner) leaveOutRanges(b *batch.Batch) {
 		if len(ranges) == 0 {
 			continue
 		}
-		p.sortByTurn(em, ranges)
+		if !slices.Contains(merged, em.ID()) {
+			p.sortByTurn(em, ranges)
+		}
 		kept := max(int64(len(ranges))*p.forTargets/all, 1)
 		b.Ranges = append(b.Ranges, ranges[:kept]...)
 		leftOut := map[batch.Partition]bool{}
