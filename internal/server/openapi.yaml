@@ -1257,8 +1257,9 @@ components:
       properties:
         cause:
           description: >-
-            paused: an operator has paused the pipeline. unreadable: the partition cannot be read. no_partition: the source
-            has none. old_records: the partition is busy, but its records are late or far older than those of others.
+            paused: an operator has paused the pipeline. unreadable: the partition cannot be read, or is throttled.
+            no_partition: the source has none.
+            old_records: the partition is busy, but its records are late or far older than those of others.
             backlog: it has unprocessed records. open_transaction: one hides its next records. same_time: it is busy, but
             its event times do not advance. no_event_times: it delivers only future rows, bad records or tombstones.
             quiet_partition: it is quiet, but not idle yet. silent_side: a join waits for the source.

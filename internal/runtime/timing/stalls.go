@@ -57,7 +57,7 @@ func (m *Machine) Progress(v *View, now time.Time) watermark.Progress {
 }
 
 func (s *source) reading(st *emitter.Status) watermark.Reading {
-	r := watermark.Reading{Partition: st.Partition, IsUnreadable: st.Err != nil}
+	r := watermark.Reading{Partition: st.Partition, IsUnreadable: st.Err != nil, IsThrottled: st.Throttled != nil}
 	p := s.partitions[st.Partition]
 	if p == nil {
 		return r

@@ -64,6 +64,7 @@ type Wait struct {
 type Reading struct {
 	Partition    batch.Partition
 	IsUnreadable bool
+	IsThrottled  bool // see emitter.Status.Throttled
 	// HasBacklog says that it has more unprocessed records than a run that keeps up would leave.
 	HasBacklog bool
 	// InTransaction says that all its readable records are processed, and that an open transaction hides the next.
@@ -270,6 +271,13 @@ func (p *Progress) outage(s *suspect) *finding {
 		return &finding{
 			cause: Unreadable, partition: r.Partition, isFault: true,
 			reason: phrase.Of("%s cannot be read", p.Plan.NamePartition(r.Partition)), remedy: phrase.Plain("restore access to it"),
+		}
+	}
+	if r := p.readingOf(s, func(r Reading) bool { return r.IsThrottled }); r.IsThrottled {
+		return &finding{
+			cause: Unreadable, partition: r.Partition, isFault: true,
+			reason: phrase.Of("%s is throttled by its broker", p.Plan.NamePartition(r.Partition)),
+			remedy: phrase.Plain("raise the broker's quota for this client"),
 		}
 	}
 	if s.HeldBy.Topic == "" {

@@ -88,6 +88,7 @@ func TestEachStallHasOneCause(t *testing.T) {
 		{name: "quiet, and nothing is due", other: busy, ahead: time.Second, due: time.Hour},
 		{name: "all are quiet", due: time.Hour, cause: QuietSource, remedy: "on_idle"},
 		{name: "unreadable", other: Reading{IsUnreadable: true}, due: time.Hour, cause: Unreadable, needsAttention: true, remedy: "access"},
+		{name: "throttled", holder: Reading{IsThrottled: true}, due: time.Hour, cause: Unreadable, needsAttention: true, remedy: "quota"},
 		{name: "paused", holder: late, due: time.Hour, edit: func(p *Progress) { p.IsPaused = true }, cause: Paused, remedy: "resume"},
 		{name: "failing", due: time.Hour, edit: func(p *Progress) { p.Blocked = []int{0} }},
 	} {
