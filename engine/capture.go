@@ -297,7 +297,9 @@ func (p *Pipeline) watchColumns(pl *plan.Plan) {
 	sources := map[string]cdc.ChangeSource{}
 	for _, s := range p.sources {
 		if s.changes != nil {
-			sources[s.plan.ID] = cdc.ChangeSource{Renamed: s.changes.Renamed(), Snapshots: s.changes.Snapshots(), Remedy: remedy}
+			sources[s.plan.ID] = cdc.ChangeSource{
+				Renamed: s.changes.Renamed(), Snapshots: s.changes.Snapshots(), Flattened: s.changes.Flattened(), Remedy: remedy,
+			}
 		}
 	}
 	cdc.WatchColumns(pl, sources)

@@ -33,6 +33,9 @@ func (d *Decoder) Renamed() map[string][]string { return d.renamed }
 // Snapshots returns Options.Snapshots.
 func (d *Decoder) Snapshots() Snapshots { return d.snapshots }
 
+// Flattened returns Options.Flattened.
+func (d *Decoder) Flattened() bool { return d.flattened }
+
 // reportColumns passes the columns of the current event's new row to the function of OnNewRow.
 func (d *Decoder) reportColumns(r *batch.Record, e *Event) {
 	p := &d.parts

@@ -19,7 +19,7 @@ func (p *Pipeline) watchColumns(pl *plan.Plan, remedy string) {
 	for _, s := range p.Decl.Sources {
 		if o := s.Decode.Changes; o != nil {
 			sources[s.Name] = cdc.ChangeSource{
-				Renamed: o.Renamed, Snapshots: o.Snapshots,
+				Renamed: o.Renamed, Snapshots: o.Snapshots, Flattened: o.Flattened,
 				Remedy: func(column string) string { return fmt.Sprintf(remedy, column, s.Name) },
 			}
 		}

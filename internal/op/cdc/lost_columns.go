@@ -30,6 +30,7 @@ const columnsState = "_columns"
 type ChangeSource struct {
 	Renamed   map[string][]string // as in debezium.Options
 	Snapshots debezium.Snapshots
+	Flattened bool
 	// Remedy says, in the language of the pipeline, how to declare that a column has been renamed or dropped.
 	Remedy func(column string) string
 }
@@ -43,7 +44,7 @@ type ChangeTask interface {
 
 // WatchColumns makes a finished plan notice the columns that the events of the given sources, by ID, cease to have. The
 // tasks of these sources must implement ChangeTask, and have a decoder. It also tells the tables what the snapshots of
-// these sources mean.
+// these sources mean, and marks the sources whose order matters.
 func WatchColumns(p *plan.Plan, sources map[string]ChangeSource) {
 	if len(sources) == 0 {
 		return
@@ -55,6 +56,7 @@ func WatchColumns(p *plan.Plan, sources map[string]ChangeSource) {
 		if !ok {
 			continue
 		}
+		s.OrderMatters = s.OrderMatters || source.Flattened // such events need not have a position in the database's log
 		// The new names are in the plan's text but not in its definition, so declaring them needs no migration.
 		if len(source.Renamed) > 0 {
 			p.Text += fmt.Sprintf("\nsource %s renamed %q\n", s.ID, source.Renamed) // sorted by key

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/codec"
+	"github.com/tridentd/tridentd/connect/debezium"
 	"github.com/tridentd/tridentd/connect/kafka"
 	"github.com/tridentd/tridentd/engine"
 	"github.com/tridentd/tridentd/internal/test/e2e"
@@ -66,7 +67,15 @@ func TestTheLaterRecordWinsAfterATopicHasGrown(t *testing.T) {
 			engine.Aggregate(items, "prices", agg.LastOf("price", func(s sale) int64 { return s.Price }))
 			return e2e.GoJob(t, p)
 		},
-		"flattened events": func(t *testing.T, b *e2e.Brokers, size int) *e2e.Job {
+		"flattened events in Go": func(t *testing.T, b *e2e.Brokers, size int) *e2e.Job {
+			p := engine.New("shop", engine.WithBatching(engine.Batching{MaxRecords: int64(size)}))
+			events := engine.From(p, "records", kafka.New(b.Addrs...).Topics("prices"), debezium.JSON[sale]().Flattened())
+			rows := engine.FromTable(engine.Capture(events, "rows", func(s sale) string { return s.Item }, "item"))
+			items := engine.GroupRows(rows, func(s sale) string { return s.Item }, "item")
+			engine.AggregateRows(items, "prices", engine.Sum("price", func(s sale) int64 { return s.Price }))
+			return e2e.GoJob(t, p)
+		},
+		"flattened events in SQL": func(t *testing.T, b *e2e.Brokers, size int) *e2e.Job {
 			return sqlOfPrices(t, b, size, `CREATE TABLE prices (item text PRIMARY KEY, price int)
   WITH (connector = 'kafka', topics = 'prices', format = 'debezium', flattened = true);`)
 		},
