@@ -12,12 +12,16 @@ import (
 
 // A partition holds the watermark back only once it has joined a batch. If records that were written after a partition
 // was added could be planned before that, they would raise the watermark, and the partition's first records would be
-// late. No interval of discovery is short enough to prevent that. A source with event time therefore keeps this order:
+// late. No interval of discovery is short enough to prevent that. A merge must likewise know of the partition before it
+// plans such records, because their keys may have moved. These sources therefore keep this order:
 //
 //  1. A fetch shows that a partition has grown.
 //  2. The fetcher asks the same broker for the partitions of the source's topics, and offers any new ones.
 //  3. The fetcher applies the fetch.
 //  4. Plan returns no range until the new partitions have been admitted.
+
+// needsAdded reports whether the source keeps that order.
+func (e *Emitter) needsAdded() bool { return e.eventTime || e.orderMatters }
 
 // hasGrown reports whether a fetch shows records that no earlier one has shown.
 func hasGrown(wants []want, answers map[partitionKey]*kmsg.FetchResponseTopicPartition) bool {

@@ -254,7 +254,7 @@ func (f *fetcher) fetch(s survey) {
 	if err == nil {
 		answers = answersIn(resp, names)
 	}
-	lists := e.eventTime && hasGrown(s.wants, answers)
+	lists := e.needsAdded() && hasGrown(s.wants, answers)
 	if lists {
 		err = f.findAdded()
 	}

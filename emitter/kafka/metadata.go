@@ -158,7 +158,7 @@ func (e *Emitter) update(m map[string]*kmsg.MetadataResponseTopic) map[*partitio
 			continue
 		}
 		t.other = topicID{}
-		if e.eventTime {
+		if e.needsAdded() {
 			e.offerAdded(t, mt)
 		}
 		e.updatePartitions(t, mt, now)
