@@ -31,7 +31,8 @@ func (c *cluster) clear(topics ...string) {
 }
 
 func TestRealScenarios(t *testing.T) {
-	realCluster(t).clear("g02", "g02r", "g06", "aborts", "g07", "grows", "again", "again2", "lines", "ev-a", "ev-b", "other-ev-a", "starts", "kept", "wide", "moving")
+	realCluster(t).clear("g02", "g02r", "g06", "aborts", "g07", "grows", "again", "again2", "lines", "ev-a", "ev-b", "other-ev-a", "starts",
+		"kept", "wide", "moving")
 	for name, run := range scenarios {
 		t.Run(name, func(t *testing.T) { t.Parallel(); run(t, realCluster(t)) })
 	}

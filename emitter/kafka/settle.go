@@ -122,8 +122,10 @@ func (e *Emitter) ask(ctx context.Context, leader int32, us []*unsettled) {
 	all := func(*unsettled) bool { return true }
 
 	offsets(ReadUncommitted, fixed(tsEarliest), all, func(u *unsettled, a answer) { u.logStart = a.offset })
-	offsets(ReadUncommitted, fixed(tsLatest), func(u *unsettled) bool { return u.needsCheck }, func(u *unsettled, a answer) { u.logEnd = a.offset })
-	offsets(e.cfg.Isolation, fixed(tsLatest), func(u *unsettled) bool { return u.needsEnd }, func(u *unsettled, a answer) { u.end = a.offset })
+	offsets(ReadUncommitted, fixed(tsLatest), func(u *unsettled) bool { return u.needsCheck },
+		func(u *unsettled, a answer) { u.logEnd = a.offset })
+	offsets(e.cfg.Isolation, fixed(tsLatest), func(u *unsettled) bool { return u.needsEnd },
+		func(u *unsettled, a answer) { u.end = a.offset })
 	offsets(e.cfg.Isolation, func(u *unsettled) int64 { return u.start.at.UnixMilli() },
 		func(u *unsettled) bool { return u.needsAtTime }, func(u *unsettled, a answer) { u.atTime = a.offset })
 	offsets(ReadUncommitted, fixed(0), func(u *unsettled) bool { return u.needsBeginning }, func(u *unsettled, a answer) {
