@@ -104,9 +104,9 @@ func TestALateRecordCannotGiveAnOpenSessionTheStartOfAClosedOne(t *testing.T) {
 				CREATE TABLE out WITH (connector = 'file', dir = 'o', changes.op = 'op') AS SELECT x FROM v`)
 			r := enginetest.Run(t, engine.Wrap(pl),
 				saleAt(1, "09:00"), enginetest.AdvanceTo(firstSale.Add(11*time.Hour)),
-				saleAt(2, "10:00"), // begins another session
+				saleAt(2, "11:00"), // begins another session
 				saleAt(4, "09:00"),
-				saleAt(8, "10:00"),
+				saleAt(8, "11:00"),
 			)
 			want := []string{`{"op":"delete","x":2}`, `{"op":"insert","x":10}`, `{"op":"insert","x":1}`, `{"op":"insert","x":2}`}
 			if got := writtenRows(r, "out"); !slices.Equal(got, want) || len(r.Rejected()) != 1 {
@@ -123,9 +123,9 @@ func TestClosedSessionsHaveUniqueStarts(t *testing.T) {
 			CREATE TABLE out WITH (connector = 'file', dir = 'o') AS SELECT x FROM v`)
 		r := enginetest.Run(t, engine.Wrap(pl),
 			saleAt(1, "09:00"), enginetest.AdvanceTo(firstSale.Add(11*time.Hour)),
-			saleAt(2, "10:00"), // begins another session
-			saleAt(4, "09:00"),
-			saleAt(8, "09:01"), // extends that session, but not as far
+			saleAt(2, "11:00"), // begins another session
+			saleAt(4, "10:59"), // would extend that into the closed one
+			saleAt(8, "11:01"),
 			enginetest.AdvanceTo(firstSale.Add(20*time.Hour)),
 		)
 		want := []string{`{"x":10}`, `{"x":1}`}
