@@ -23,8 +23,8 @@ import (
 // after an operator that would have to take back a result for a late value: another window, [Over], an outer or anti join,
 // or an updater in time order.
 //
-// The results have no event time, because they can change after a window downstream has closed. If you change d later,
-// the state must be rebuilt.
+// The results have no event time, because they can change after a window downstream has closed. If you later shorten d or
+// remove the option, the state keeps its rows with [Migration.Accept]. A longer d needs a rebuild.
 func AllowedLateness(d time.Duration) WindowOption {
 	return func(w *windowSettings) { w.lateness = d }
 }

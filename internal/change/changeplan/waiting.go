@@ -70,8 +70,17 @@ func (a *assessor) compareHolders(recipient Subject, fed, feeds func(plan.Holder
 		}
 	}
 	for _, old := range before {
-		a.loseMissed(recipient, old)
+		if !a.stillEmits(old, recipient) {
+			a.loseMissed(recipient, old)
+		}
 	}
+}
+
+// stillEmits reports whether stored windows that lose their allowed lateness send a recipient what they have held back.
+// That does not cover early results, which have a holder without a timer.
+func (a *assessor) stillEmits(old plan.Holder, recipient Subject) bool {
+	name := a.Resolution.NewName(old.State)
+	return !old.IsUntimed && slices.Contains(a.Resolution.Shortened, name) && slices.Contains(a.recipientsOf(name), recipient)
 }
 
 // isAlarm reports whether a holder stands for the timers in batch time of an updater that also follows the watermark.

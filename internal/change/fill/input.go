@@ -27,6 +27,8 @@ type Input struct {
 	Windows []Window
 	// NotesClosed adds a plan.ResultClosed for each row of those Windows that have closed.
 	NotesClosed bool
+	// Omitted has the sorted, encoded starts of windows that are not read. It allows only one round.
+	Omitted [][]byte
 
 	// retracts makes the first round retract the rows.
 	retracts bool
@@ -170,7 +172,7 @@ func (f *follower) isFirst() bool { return f.was == nil }
 // rows at any point.
 func (f *follower) read(ctx context.Context, input int, take takeChange) error {
 	in := &f.inputs[input]
-	take = converting(in.Convert, take)
+	take = omitting(in.Omitted, converting(in.Convert, take))
 	switch {
 	case in.Windows != nil:
 		return readWindows(ctx, f.is, in, take)
@@ -195,6 +197,19 @@ func (f *follower) read(ctx context.Context, input int, take takeChange) error {
 		}
 		return take(key, was, is)
 	})
+}
+
+func omitting(starts [][]byte, take takeChange) takeChange {
+	if len(starts) == 0 {
+		return take
+	}
+	return func(key, was, is []byte) error {
+		after := sort.Search(len(starts), func(i int) bool { return bytes.Compare(starts[i], key) > 0 })
+		if after > 0 && bytes.HasPrefix(key, starts[after-1]) {
+			return nil
+		}
+		return take(key, was, is)
+	}
 }
 
 func converting(convert func([]byte) ([]byte, error), take takeChange) takeChange {

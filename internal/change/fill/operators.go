@@ -47,7 +47,7 @@ func (o *Operators) follow(inputOf func(state string) Input) {
 		}
 		in := inputOf(s.Results.Rows().Schema.Name)
 		in.results = s.Results
-		o.inPieces = o.inPieces || in.Windows != nil || in.retracts
+		o.inPieces = o.inPieces || in.Windows != nil || in.Omitted != nil || in.retracts
 		if i := slices.IndexFunc(followers, func(f *follower) bool { return f.inputs[0].Store == in.Store }); i >= 0 {
 			followers[i].inputs = append(followers[i].inputs, in)
 		} else {

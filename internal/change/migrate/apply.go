@@ -54,6 +54,8 @@ type Edits struct {
 	Thinned []string
 	// Timers names the kept states whose timers are taken from Staged.
 	Timers []string
+	// Unsent is plandiff.Resolution.Unsent.
+	Unsent []string
 	// Rewrites is plandiff.Resolution.Rewrites. The windows of those states follow their plan.Layout.Delay.
 	Rewrites []plandiff.Rewrite
 	// Reindex lists the indexes that are filled from the rows that their views have afterwards.

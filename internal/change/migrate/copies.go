@@ -20,7 +20,13 @@ func (f *filling) addCopies(ctx context.Context) error {
 	for _, s := range write.Sources {
 		s.OnBad = plan.Skip // a row on which a step fails has never reached the operator
 	}
-	operators, err := f.addOperators(ctx, write, func(name string) fill.Input { return fill.Input{Store: f.env.Host, State: name} })
+	unsent, err := f.unsentWindows(ctx)
+	if err != nil {
+		return err
+	}
+	operators, err := f.addOperators(ctx, write, func(name string) fill.Input {
+		return fill.Input{Store: f.env.Host, State: name, Omitted: unsent[name]}
+	})
 	if err != nil {
 		return err
 	}

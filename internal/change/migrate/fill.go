@@ -109,7 +109,7 @@ func (f *filling) inputOf(name string) fill.Input {
 // cannot.
 func (f *filling) followsBatches() bool {
 	return !f.o.FromInput && f.r.Fill.FollowsBatches() && len(f.r.CorrectedTables()) == 0 &&
-		f.r.Copies.Write == nil && len(f.r.Rewrites)+len(f.r.Timers) == 0
+		f.r.Copies.Write == nil && len(f.r.Rewrites)+len(f.r.Timers)+len(f.r.Unsent) == 0
 }
 
 // addSteps adds the steps for all edits, after any that copy tables from a database.

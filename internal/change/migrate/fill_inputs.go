@@ -20,14 +20,20 @@ import (
 
 // locateResults returns the input of each source of a step's plan, by the name of its state.
 func (f *filling) locateResults(ctx context.Context, d *plan.Plan) (map[string]fill.Input, error) {
+	unsent, err := f.unsentWindows(ctx)
+	if err != nil {
+		return nil, err
+	}
 	inputs := map[string]fill.Input{}
 	for _, s := range d.Sources {
 		in := f.inputOf(s.ID)
 		if query.HasPrivateRows(s.Results) && !f.edits.fills(s.ID) {
-			var err error
 			if in, err = f.gather(ctx, s.Results); err != nil {
 				return nil, err
 			}
+		}
+		if !f.edits.fills(s.ID) {
+			in.Omitted = unsent[f.edits.oldName(s.ID)]
 		}
 		inputs[s.ID] = in
 	}

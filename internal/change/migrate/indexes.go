@@ -64,6 +64,9 @@ func (f *switchRows) updateIndex(index state.Schema) (writes []state.Write, _ er
 	if index.Name == compute.TimersState {
 		entering = f.withMovedTimers(entering)
 	}
+	if index.Name == compute.WindowsSchema().Name {
+		entering = f.withUnsentWindows(entering)
+	}
 	if f.slots != nil && f.isInSlots(index.Name) && definition.Holds(stored)(index.Name) {
 		return nil, f.updateInSlots(index.Name, concat(leaving...), entering)
 	}
@@ -79,7 +82,7 @@ func (f *switchRows) updateIndex(index state.Schema) (writes []state.Write, _ er
 }
 
 // leaving lists the states whose existing rows are removed from an index: the dropped, renamed, thinned and filled ones,
-// and those whose cutoff or timers are replaced.
+// and those whose cutoff, timers or windows are replaced.
 func (f *switchRows) leaving(index string) []string {
 	names := slices.Concat(f.Drop, f.Thinned, slices.Collect(maps.Keys(f.Rename))) // order: sorted below
 	for _, s := range f.Filled {
@@ -90,6 +93,9 @@ func (f *switchRows) leaving(index string) []string {
 	}
 	if index == compute.TimersState {
 		names = append(names, f.Timers...)
+	}
+	if index == compute.WindowsSchema().Name {
+		names = append(names, f.Unsent...)
 	}
 	return slices.Compact(slices.Sorted(slices.Values(names)))
 }

@@ -299,7 +299,7 @@ func (m *migration) edits(r *resolution) Edits {
 		Rename: r.Renames(), Sources: r.SourceRenames(), Build: exec.Build(),
 		Filled: copies.Filled, Drop: slices.Concat(copies.Dropped, r.Dropped()), Duplicates: r.Duplicates,
 		Private: compute.PrivateStates(m.Plan), Resend: resends(r), Change: r.Plan, Beneath: r.beneath,
-		Rewrites: r.Rewrites,
+		Rewrites: r.Rewrites, Unsent: r.Unsent,
 	}
 	for _, s := range copies.Filled {
 		e.Private[s.Name] = true

@@ -147,6 +147,9 @@ func (c *Reload) fill(ctx context.Context, batches Batches) error {
 	if !f.followsBatches() {
 		return nil
 	}
+	if unsent, err := f.unsentWindows(ctx); err != nil || len(unsent) > 0 { // a batch could close one of them
+		return err
+	}
 	f.env.Yielder = &fill.Yielder{BatchAge: batches.Age, BatchComputes: batches.Computes}
 	c.filling, c.decided = f, result
 	if _, err := definition.Decode(e.Plan.Definition); err != nil { // so that the new version finds it decoded

@@ -79,6 +79,14 @@ func (r *resolver) continuation(old, name string, hasOtherJoins bool) (_ *Contin
 		rewrite:            Rewrite{Layout: c.Layout, Was: schemasOf(&r.was, current), Is: schemasOf(&r.is, name)},
 		sharesAccumulators: c.SharesAccumulators,
 	}
+	lateness := latenessOf(&r.is, name)
+	if lateness > latenessOf(&r.was, current) {
+		return nil, false
+	}
+	k.rewrite.Was.Rows = withLateness(k.rewrite.Was.Rows, lateness)
+	for _, s := range k.rewrite.Was.Companions { // order: they are independent
+		*s = withLateness(*s, lateness)
+	}
 	if c.HasWiderInput && r.mayHaveUnfitRows(r.was.State(current)) {
 		k.SameInput = false
 	}

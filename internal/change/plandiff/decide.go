@@ -83,6 +83,9 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 	r.alterTables()
 	r.alterHistories()
 	r.renameColumns()
+	for _, s := range r.is.States {
+		r.shorten(s.Schema.Name)
+	}
 	r.followSuccessors()
 	ofAggregates := r.editAggregates()
 	differences := Compare(r.was, r.is)
@@ -113,6 +116,7 @@ func Resolve(was, is plan.Definition, stored []state.Schema, d Decisions) (*Reso
 	r.explainAmbiguous()
 	r.listRewrites()
 	r.moveTimers()
+	r.listShortened()
 	r.drop()
 	r.listFilled()
 	r.resend()

@@ -77,6 +77,9 @@ type Resolution struct {
 	Returned []string
 	// Timers lists the kept states whose timers are set again.
 	Timers []MovedTimers
+	// Shortened names the kept states that get a shorter allowed lateness. Unsent has those whose tumbling or sliding
+	// windows lose it altogether. Their readers may lack the rows of the windows that have yet to end.
+	Shortened, Unsent []string
 	// SharedAccumulators names the kept operators for which plan.Continuation.SharesAccumulators is set.
 	SharedAccumulators []string
 

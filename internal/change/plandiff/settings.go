@@ -122,5 +122,5 @@ func (r *resolver) moveTimers() {
 // if that needs no decision.
 func (r *Resolution) EditsStore() bool {
 	isRename := func(s Step) bool { return s.Action == ActionRename }
-	return len(r.Reshaped)+len(r.Rewrites)+len(r.Timers) > 0 || slices.ContainsFunc(r.Steps, isRename)
+	return len(r.Reshaped)+len(r.Rewrites)+len(r.Timers)+len(r.Shortened) > 0 || slices.ContainsFunc(r.Steps, isRename)
 }

@@ -286,6 +286,7 @@ func (s *succession) redefine(old, name string) {
 			s.was.States = append(s.was.States, def)
 		}
 	}
+	s.shorten(name)
 }
 
 // report adds the step that tells the user about a state that keeps its rows.

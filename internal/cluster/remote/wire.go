@@ -204,6 +204,7 @@ func (q *exchangeRequest) append(op byte) []byte {
 		return enc.AppendNullable(enc.AppendNullable(b, s.From), s.To)
 	})
 	b = enc.AppendList(b, q.Unchanged, enc.AppendBytes)
+	b = enc.AppendList(b, q.Unsent, enc.AppendBytes)
 	return enc.AppendVarint(enc.AppendVarint(appendInt(b, q.emitter), q.Now), q.Horizon)
 }
 
@@ -213,6 +214,7 @@ func readExchangeRequest(in *enc.Reader, p *plan.Plan) (q exchangeRequest) {
 	q.Closing = readByteLists(in)
 	q.ClosingSpans = enc.ReadList(in, func(in *enc.Reader) compute.KeySpan { return compute.KeySpan{From: in.Nullable(), To: in.Nullable()} })
 	q.Unchanged = readByteLists(in)
+	q.Unsent = readByteLists(in)
 	q.emitter = readIndex(in, p.Cluster.Slots)
 	q.Now = in.Varint()
 	q.Horizon = in.Varint()

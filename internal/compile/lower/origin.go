@@ -18,8 +18,8 @@ type origins struct {
 	*labels
 	// tables has the present names of renamed streams.
 	tables map[string]string
-	// ignoresTypes also leaves out the declared types of tables with a key, and the widths of numbers. Such digests are
-	// never stored.
+	// ignoresTypes also leaves out the declared types of tables with a key, the widths of numbers, and algebra.Panes.
+	// Such digests are never stored.
 	ignoresTypes bool
 	// ignoresJoins gives a column the same origin before and after a join or a lookup. It is not stored either.
 	ignoresJoins bool
@@ -143,7 +143,13 @@ func (ls *labels) digestOver(e *scalar.Expr, column func(algebra.ID) digest) dig
 }
 
 // key covers what decides where an operator stores a row: its kind, its settings, its key and its order.
-func (o *origins) key(c *class) digest { return o.keyWith(c, c.node.Settings) }
+func (o *origins) key(c *class) digest {
+	settings := c.node.Settings
+	if o.ignoresTypes {
+		settings.Panes = algebra.Panes{}
+	}
+	return o.keyWith(c, settings)
+}
 
 // keyWith is key for an operator with other settings.
 func (o *origins) keyWith(c *class, settings algebra.Settings) digest {

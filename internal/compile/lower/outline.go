@@ -176,7 +176,7 @@ func (o outliner) operator(n *algebra.Node) *Outlined {
 func fixedSettings(n *algebra.Node) algebra.Settings {
 	fixed := n.Settings
 	fixed.ShowsOpen = false
-	fixed.Panes = algebra.Panes{AllowedLateness: n.Panes.AllowedLateness}
+	fixed.Panes = algebra.Panes{}
 	fixed.Reach = 0
 	if fixed.Closes != nil {
 		fixed.Closes = new(time.Duration)

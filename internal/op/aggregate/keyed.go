@@ -1,6 +1,7 @@
 package aggregate
 
 import (
+	"github.com/tridentd/tridentd/internal/change/plantext"
 	"github.com/tridentd/tridentd/internal/op/keyedwindow"
 	"github.com/tridentd/tridentd/internal/op/opstate"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -23,9 +24,7 @@ func (a Retracting) KeyedSchemas(results state.Schema, w *plan.Windows) (groups,
 	results.Key = results.Key[2:]
 	groups, index = a.Schemas(results)
 	groups.Values = append(groups.Values, state.Column{Name: w.Shape.String()})
-	if w.HasLateness() {
-		groups.Values = append(groups.Values, state.Column{Name: "allowed lateness " + w.AllowedLateness.String()})
-	}
+	groups.Values = append(groups.Values, plantext.LatenessColumns(w.AllowedLateness)...)
 	return groups, index
 }
 

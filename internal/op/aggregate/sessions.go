@@ -100,7 +100,7 @@ func (o *sessions) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byt
 		m.Open(c.Index, id, saved)
 	}
 	o.timings.Begin(o.Emit, c.Now, int64(o.late.allowed))
-	if old != nil && o.late.allowed > 0 {
+	if len(r.Rest()) > 0 { // an edit may have removed the allowed lateness
 		o.timings.NextEnd = r.Varint()
 	}
 	if err := r.Done(); err != nil {
@@ -108,7 +108,7 @@ func (o *sessions) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byt
 	}
 	o.changed.Restart(c.Index)
 	defer o.changed.Restart(c.Index)
-	for _, step := range [...]func() error{o.apply, o.publish, o.announce, o.close} {
+	for _, step := range [...]func() error{o.apply, o.publish, o.sendOwed, o.announce, o.close} {
 		if err := step(); err != nil {
 			return nil, false, accum.Failure(key, "aggregate", err)
 		}
@@ -429,6 +429,22 @@ func (o *sessions) publish() error {
 	return nil
 }
 
+// sendOwed emits the sessions for which keyedwindow.Timings.IsOwed is true.
+func (o *sessions) sendOwed() error {
+	if !o.timings.MayOwe() {
+		return nil
+	}
+	for s, ok := o.firstEndingAfter(o.timings.NextEnd - 1); ok; s, ok = o.firstEndingAfter(s.end) {
+		if !o.timings.IsOwed(s.end) {
+			continue
+		}
+		if err := o.result(keyedwindow.Update, 0, s); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // announce emits the sessions that are due on time.
 func (o *sessions) announce() error {
 	if o.timings.NextEnd > o.c.Now || o.Emit&plan.EmitOnTime == 0 {
@@ -490,6 +506,14 @@ func (o *sessions) expire() {
 
 // Wake implements plan.Operator.
 func (*sessions) Wake(val []byte) int64 { return opstate.WakeAt(enc.NewReader(val).Varint()) }
+
+// Retime implements plan.Retiming, for a shorter allowed lateness. The next batch sets the key's timer again.
+func (o *sessions) Retime(row plan.StoredRow, before plan.Retimed) (val []byte, wake int64, _ error) {
+	r := enc.NewReader(row.Value)
+	wake = min(r.Varint(), max(before.Watermark, plan.NoWake+1))
+	o.val = append(enc.AppendVarint(o.val[:0], wake), r.Rest()...)
+	return o.val, o.Wake(o.val), r.Err()
+}
 
 // WaitsWith implements plan.Waiting.
 func (*sessions) WaitsWith() string { return "session" }

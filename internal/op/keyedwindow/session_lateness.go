@@ -33,6 +33,9 @@ func (o *Session) dropTime(end int64) int64 { return opstate.Plus(o.closingTime(
 
 // announce emits the sessions that are due on time, and returns the earliest end of one that has not ended.
 func (o *Session) announce(c *plan.KeyContext, key []byte) (nextEnd int64, _ error) {
+	if o.timings.MayOwe() {
+		return math.MaxInt64, o.sendOwed(c, key)
+	}
 	if o.AllowedLateness == 0 || o.Emit&plan.EmitOnTime == 0 {
 		return math.MaxInt64, nil
 	}
@@ -43,15 +46,32 @@ func (o *Session) announce(c *plan.KeyContext, key []byte) (nextEnd int64, _ err
 		if !o.timings.IsDue(s.end) {
 			continue
 		}
-		row, err := o.storedRow(c, key, s)
-		if err != nil {
-			return 0, err
-		}
-		if err := o.send(c, Row{Kind: Update, Timing: window.OnTime, Start: s.start, End: s.end, Cells: row}); err != nil {
+		if err := o.sendStored(c, key, s, window.OnTime); err != nil {
 			return 0, err
 		}
 	}
 	return math.MaxInt64, nil
+}
+
+// sendOwed emits the sessions for which Timings.IsOwed is true.
+func (o *Session) sendOwed(c *plan.KeyContext, key []byte) error {
+	for s := range o.spansFrom(o.timings.NextEnd) {
+		if !o.timings.IsOwed(s.end) {
+			continue
+		}
+		if err := o.sendStored(c, key, s, 0); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (o *Session) sendStored(c *plan.KeyContext, key []byte, s span, timing window.Timing) error {
+	row, err := o.storedRow(c, key, s)
+	if err != nil {
+		return err
+	}
+	return o.send(c, Row{Kind: Update, Timing: timing, Start: s.start, End: s.end, Cells: row})
 }
 
 // storedRow returns the cells of an open session that the batch has not changed.

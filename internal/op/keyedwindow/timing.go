@@ -17,7 +17,7 @@ type Timings struct {
 
 	emit          plan.Emit
 	now, lateness int64
-	changed       map[int64]bool // the sessions that have changed in this batch, and have ended
+	changed       map[int64]bool // the sessions that have changed in this batch, and have ended or may be owed
 }
 
 // NoneSent is the Timings.NextEnd of an operator without plan.EmitOnTime. If an edit adds that, all sessions are due.
@@ -51,19 +51,36 @@ func (t *Timings) Closes(end int64) bool { return opstate.Plus(end, t.lateness) 
 func (t *Timings) OfChange(end int64) (_ window.Timing, isSent bool) {
 	switch {
 	case t.emit&plan.EmitOnTime == 0:
+		if t.MayOwe() {
+			t.noteChange(end)
+		}
 		return 0, true
 	case end > t.now:
 		return window.Early, !t.emit.Omits(window.Early)
 	}
-	if t.changed == nil {
-		t.changed = map[int64]bool{}
-	}
-	t.changed[end] = true
+	t.noteChange(end)
 	if end >= t.NextEnd {
 		return window.OnTime, !t.Closes(end)
 	}
 	return window.Corrected, !t.Closes(end)
 }
+
+func (t *Timings) noteChange(end int64) {
+	if t.changed == nil {
+		t.changed = map[int64]bool{}
+	}
+	t.changed[end] = true
+}
+
+// MayOwe reports whether the operator emits each change, but has had an allowed lateness when it last processed the key.
+// The sessions from NextEnd on may then not have been emitted.
+func (t *Timings) MayOwe() bool {
+	return t.emit&(plan.EmitUpdates|plan.EmitOnTime) == plan.EmitUpdates && t.NextEnd != math.MaxInt64
+}
+
+// IsOwed reports whether such a session needs an Update although it has not changed. OfChange must have been called for
+// those that have.
+func (t *Timings) IsOwed(end int64) bool { return !t.changed[end] }
 
 // IsDue reports whether a session has ended in this batch, and gets an Update on time although it has not changed.
 // OfChange must have been called for those that have.

@@ -86,7 +86,7 @@ func (p *Program) LoadCarry(ctx context.Context, db Store, snap *txstate.Snapsho
 // FirstEnd returns the earliest time at which an open window of st ends or closes. It returns Never if no window is
 // open, or if st does not emit its windows when they close.
 func (c Carry) FirstEnd(st *plan.State) int64 {
-	if st.Emit&plan.EmitCloses == 0 {
+	if st.Emit&plan.EmitCloses == 0 && !c.windows[st.Schema.Name].hasUnsent(st) {
 		return Never
 	}
 	return c.windows[st.Schema.Name].open.firstDue()

@@ -150,7 +150,7 @@ func (w *shardWorker) closeRange(ctx context.Context, keys KeySpan, own []state.
 		if rows, err = w.applyToClosing(rows, within(own, keys.From, to)); err != nil {
 			return err
 		}
-		if st := w.exchange.OwnState(); emitsOnTime(st) {
+		if st := w.exchange.OwnState(); hasTimings(st) {
 			w.markTimings(st, rows)
 		}
 		for i := range rows {
@@ -281,7 +281,7 @@ func (w *shardWorker) resolveOperands(rows, operands []state.Write) (_ []state.W
 func (w *shardWorker) sendClosed(all pieces) error {
 	w.frame.context.Final = true
 	emit := w.emit
-	if emitsOnTime(w.exchange.OwnState()) {
+	if hasTimings(w.exchange.OwnState()) {
 		emit = w.emitMarked
 	}
 	for rows, err := range all {
@@ -303,7 +303,7 @@ const minClosedRows = 64
 // and cut into consecutive tasks, whose numbers follow those of the shards. Their order does not depend on batch
 // boundaries.
 func (s *Stages) emitClosed(ctx context.Context, meter *effort.Meter, in *shardInput, shards []shardOutput) ([]shardOutput, error) {
-	if !emitsCloses(in.exchange) {
+	if !emitsCloses(in.exchange) && len(in.Closing) == 0 {
 		return nil, nil
 	}
 	if !spillAll(in.exchange, shards, s.Shards) {

@@ -53,7 +53,7 @@ func (w *shardWorker) updateCustom(ctx context.Context, key, deltas []byte, out 
 	if value == nil {
 		return nil, nil
 	}
-	if old != nil && w.sends && w.retractions.stage != nil {
+	if old != nil && w.sends && w.retractions.stage != nil && !w.isInUnsent(key) {
 		if err := w.retract(key, old); err != nil {
 			return nil, err
 		}

@@ -101,7 +101,7 @@ func (w *shardWorker) deleteFolded(ctx context.Context, st *plan.State, key []by
 	if w.sorted.Continues(end) {
 		w.discardRest()
 	}
-	if w.sends && w.retractions.stage != nil {
+	if w.sends && w.retractions.stage != nil && !w.isInUnsent(key) {
 		w.reads++
 		old, exists, err := w.old.state.get(ctx, out.shard, key)
 		if exists && err == nil {

@@ -376,7 +376,7 @@ type merging struct {
 func (w *shardWorker) mergeKeys(ctx context.Context, m merging, out *shardOutput) error {
 	emits := w.sends && (m.state == nil || m.state.Emit&plan.EmitUpdates != 0)
 	deletes := emits && m.state != nil && m.state.Emit&plan.EmitDeletes != 0 && !m.custom
-	hasTimings := emitsOnTime(m.state)
+	isOnTime := emitsOnTime(m.state)
 	for i := 0; i < w.sorted.Len() || w.sorted.More(); {
 		if i == w.sorted.Len() {
 			if err := w.nextPiece(); err != nil {
@@ -420,7 +420,8 @@ func (w *shardWorker) mergeKeys(ctx context.Context, m merging, out *shardOutput
 		}
 		switch {
 		case !deletes && (!emits || row == nil):
-		case hasTimings:
+		case row != nil && w.isInUnsent(key):
+		case isOnTime:
 			err = w.emitChange(m.state, key, row)
 		default:
 			err = w.emit(key, row)
@@ -530,7 +531,7 @@ func (w *shardWorker) update(ctx context.Context, st *plan.State, key, delta []b
 		out.writes = append(out.writes, state.Write{Op: state.Merge, Key: w.mem.copy(key), Value: w.mem.copy(w.tmp)})
 		return nil, w.appended(ctx, st, key, len(delta))
 	}
-	if old != nil && retracts {
+	if old != nil && retracts && !w.isInUnsent(key) {
 		if err := w.retract(key, old); err != nil {
 			return nil, err
 		}

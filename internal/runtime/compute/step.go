@@ -17,6 +17,7 @@ type Bounds struct {
 	Closing      [][]byte  // the encoded starts of the windows to emit
 	ClosingSpans []KeySpan // the key ranges of those windows
 	Unchanged    [][]byte  // those of Closing that close with the rows that plan.EmitOnTime has sent before
+	Unsent       [][]byte  // the encoded starts of the windows that emit their rows only when they close, in order
 	Now          int64     // the operator's clock
 	Horizon      int64     // see plan.ShardLoad
 }
@@ -66,6 +67,9 @@ func (p *Program) StepAhead(current *Step, i int, tasks []Task) Step {
 		} else {
 			step.ClosingSpans = closingSpans(step.Closing, known)
 		}
+	}
+	if _, folds := e.Kind.(*plan.Fold); folds && prior.windows[st.Schema.Name].hasUnsent(st) {
+		step.findUnsent(st, prior.windows[st.Schema.Name], p.operatorClock(j, st, prior.Times))
 	}
 	if e.Process() != nil {
 		step.Now = p.operatorClock(j, st, prior.Times)

@@ -15,6 +15,9 @@ import (
 
 func emitsOnTime(st *plan.State) bool { return st != nil && st.Emit&plan.EmitOnTime != 0 }
 
+// hasTimings reports whether the rows of a state's closing windows go through markTimings.
+func hasTimings(st *plan.State) bool { return st.Emit&(plan.EmitUpdates|plan.EmitOnTime) != 0 }
+
 // findDue sets Closing and Unchanged for a state with plan.EmitOnTime. known has the windows before the batch,
 // and written has the windows for which the batch has deltas.
 func (b *Bounds) findDue(st *plan.State, known stateWindows, written map[string]struct{}) {
@@ -72,6 +75,9 @@ func (w *shardWorker) markTimings(st *plan.State, rows []state.Write) {
 		start := leadingTime(st.Schema.Name, rows[i].Key)
 		timing := window.Final
 		switch {
+		case hasStart(w.in.Unsent, start):
+		case !emitsOnTime(st):
+			timing = 0
 		case closingOf(st.Schema.Window, st.Schema.Name, string(start)) > w.in.Now:
 			timing = window.OnTime
 		case hasStart(w.in.Unchanged, start):

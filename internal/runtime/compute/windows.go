@@ -164,11 +164,15 @@ func decodeWindow(key, val []byte) (name, start string, closed int64, err error)
 	}
 	ms, size := binary.Uvarint(val)
 	isEnded := string(val) == endedRow
-	if n.Kind() != value.String || at.Kind() != value.Time || len(behind) > 0 || size != len(val) && !isEnded || ms > math.MaxInt64 {
+	isWhole := size == len(val) || isEnded || IsUnsent(val)
+	if n.Kind() != value.String || at.Kind() != value.Time || len(behind) > 0 || !isWhole || ms > math.MaxInt64 {
 		return "", "", 0, errors.New("not a valid window")
 	}
 	if isEnded {
 		return n.Str(), string(rest), hasEnded, nil
+	}
+	if IsUnsent(val) {
+		return n.Str(), string(rest), isUnsent, nil
 	}
 	return n.Str(), string(rest), int64(ms), nil
 }
@@ -232,8 +236,8 @@ func (e *windowsEdit) advance(res *Result, clock int64) {
 	for start := range written { // order: each window by itself
 		closed, isKnown := e.closedAt(start)
 		reopens := !isOpen(closed) && st.Emit&plan.EmitCloses != 0
-		isUnsent := closed == hasEnded && (!emitsOnTime(st) || endOf(win, name, start) > clock)
-		if !isKnown || reopens || isUnsent {
+		isDueAgain := closed == hasEnded && (!emitsOnTime(st) || endOf(win, name, start) > clock)
+		if !isKnown || reopens || isDueAgain {
 			e.set(start, 0)
 		}
 		if !isKnown {

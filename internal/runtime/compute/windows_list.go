@@ -23,6 +23,7 @@ type stateWindows struct {
 	closed timetable // a window is due at its dropTime. It is empty for a state that never drops them
 	// runEnds has the numbers of the open windows whose successor is not open, if the state has plan.State.HidesOpen.
 	runEnds btreemap.BTreeMap[int64, struct{}]
+	unsent  int // how many of the open windows are unsent
 }
 
 // timetable lists windows by their encoded starts, and by the times at which they are due.
@@ -32,8 +33,8 @@ type timetable struct {
 }
 
 type listedWindow struct {
-	// closedAt is the batch time at which the window closed, in milliseconds since 1970. It is 0 or hasEnded while the
-	// window is open.
+	// closedAt is the batch time at which the window closed, in milliseconds since 1970. It is 0, hasEnded or isUnsent
+	// while the window is open.
 	closedAt int64
 	due      int64
 }
@@ -110,7 +111,7 @@ func (t timetable) hasBetween(after, before string) bool {
 
 // editable returns a copy that can be changed. Its cost does not depend on the number of windows.
 func (w stateWindows) editable() stateWindows {
-	return stateWindows{w.open.editable(), w.closed.editable(), cloneTree(w.runEnds, cmp.Compare)}
+	return stateWindows{w.open.editable(), w.closed.editable(), cloneTree(w.runEnds, cmp.Compare), w.unsent}
 }
 
 func (w stateWindows) String() string {
@@ -128,6 +129,12 @@ func (w stateWindows) closedAt(start string) (_ int64, isKnown bool) {
 
 // put sets the listedWindow.closedAt of a window of st.
 func (w *stateWindows) put(st *plan.State, start string, closedAt int64) {
+	if was, _ := w.closedAt(start); was == isUnsent {
+		w.unsent--
+	}
+	if closedAt == isUnsent {
+		w.unsent++
+	}
 	wasOpen := w.open.remove(start)
 	w.closed.remove(start)
 	if isOpen(closedAt) {

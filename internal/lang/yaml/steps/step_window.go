@@ -80,7 +80,7 @@ func windowField() *setting.Field {
 			{
 				Name: "allowed_lateness", Kind: setting.Duration, Default: "0s", Example: "allowed_lateness: 1h",
 				Doc: "How long after its end a window closes, in event time. Its results are emitted at its end, and late " +
-					"rows correct them until it closes. No further window can take these results. Changing this needs a rebuild.",
+					"rows correct them until it closes. No further window can take these results. A longer one needs a rebuild.",
 			},
 			{
 				Name: "early_results", Kind: setting.Duration, Example: "early_results: 5m",
