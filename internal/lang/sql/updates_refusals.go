@@ -41,7 +41,7 @@ func (s *script) reportNotUpdating(q *query, e *planner.UpdatesError) {
 // describeLateRows says why a late row cannot reach the windows of a query.
 func describeLateRows(e *planner.UpdatesError) refusal {
 	const replace = "replace allowed_lateness with emit = 'updates'"
-	const remedy = replace + ", and give the tables a longer lateness to wait for such rows"
+	const remedy = replace + ", which keeps any stored rows, and give the tables a longer lateness to wait for such rows"
 	switch n := e.Step; {
 	case !n.IsInput():
 		return refusal{e.Written.At, e.Written.Text + " emits each result once, so a late row could not correct it", remedy}
