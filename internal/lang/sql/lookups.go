@@ -57,6 +57,8 @@ func (s *script) batchCauses(op rel.Operator) []string {
 		return s.binder.OperatorCauses(op)
 	case isDedup, !s.waitsForWatermark(op): // a dedup is reported with its table
 		return nil
+	case s.binder.Builder.FollowsWindows(op): // those windows are reported
+		return nil
 	}
 	return []string{"rows wait for the watermark in its " + cmp.Or(s.roleOf(op), "query") + ", and " + pipeline.LateByBatches}
 }

@@ -297,7 +297,10 @@ func (v variant) edited(other variant) (names []string) {
 // canContinue reports whether the model says what a variant does with the rows of an earlier one.
 func (v variant) canContinue(was variant) bool {
 	isFilter := func(name string) bool { return name == "Condition" && v.Kind == "inner" } // it may follow the join
-	isUnusable := func(name string) bool { return !slices.Contains(v.usable, name) && !isFilter(name) }
+	isShortened := func(name string) bool { return name == "Lateness" && v.Lateness < was.Lateness }
+	isUnusable := func(name string) bool {
+		return !slices.Contains(v.usable, name) && !isFilter(name) && !isShortened(name)
+	}
 	hasWindows := v.Shape == "window" || was.Shape == "window"
 	return v.operator == was.operator && !hasWindows && !slices.ContainsFunc(v.edited(was), isUnusable)
 }
