@@ -220,7 +220,8 @@ func (s *windowStep) checkWayOfLateRows(c *typeChecker, p *path) {
 		step = "the window"
 	}
 	c.Add(s.n.Get("allowed_lateness").KeyAt,
-		"remove allowed_lateness, and raise time.lateness of the sources instead, which delays the results by that long",
+		"remove allowed_lateness (with emit: updates at the aggregate, its readers keep their rows), "+
+			"and raise time.lateness of the sources instead, which delays the results by that long",
 		"allowed_lateness would correct nothing: %s in stream %s rejects late rows, because it cannot take back its results",
 		step, final.Base().Stream)
 }
