@@ -124,7 +124,7 @@ func TestClosedSessionsHaveUniqueStarts(t *testing.T) {
 		r := enginetest.Run(t, engine.Wrap(pl),
 			saleAt(1, "09:00"), enginetest.AdvanceTo(firstSale.Add(11*time.Hour)),
 			saleAt(2, "11:00"), // begins another session
-			saleAt(4, "10:59"), // would extend that into the closed one
+			saleAt(4, "10:29"), // would extend that into the closed one
 			saleAt(8, "11:01"),
 			enginetest.AdvanceTo(firstSale.Add(20*time.Hour)),
 		)
