@@ -83,7 +83,7 @@ func (e *Emitter) offerAdded(t *topic, mt *kmsg.MetadataResponseTopic) {
 		}
 		e.log.Info("partition appeared", "topic", t.name, "partition", mp.Partition)
 		p := newPartition(id, t, Earliest, e.log)
-		p.begins = e.now().UnixMilli()
+		p.firstTimestamp = e.now().UnixMilli()
 		e.addPartition(p)
 		p.mu.Lock()
 		p.state = offered

@@ -24,9 +24,9 @@ const (
 	// producerDelay is how long a producer may go on using a topic's former partitions: the default of its
 	// metadata.max.age.ms.
 	producerDelay = 5 * time.Minute
-	// delayPerSpread limits that delay to a multiple of the time between the first and the last beginning. A topic whose
+	// maxDelayFactor limits that delay to a multiple of the time between the first and the last beginning. A topic whose
 	// partitions have all begun at once has not grown, and is spared the cost of merging.
-	delayPerSpread = 10
+	maxDelayFactor = 10
 	// maxCuts is how many batches of one merge may end early. Growth takes about one for each producer. Keys that are
 	// spread over the partitions at random would take one for every few records.
 	maxCuts = 100
@@ -35,9 +35,9 @@ const (
 // merger is the progress of an emitter's merge. Only the planning goroutine uses it, except for isWaiting.
 type merger struct {
 	until int64 // the timestamp at which the merge ends
-	// passed has an offset for each partition that is known to reach until. Its later records need no merging.
-	passed map[*partition]int64
-	cuts   int
+	// mergeEndOffset has, for each partition that is known to reach until, the offset from which it needs no merging.
+	mergeEndOffset map[*partition]int64
+	cuts           int
 	// isWaiting says that records wait for those of a partition that has none to plan.
 	isWaiting atomic.Bool
 }
@@ -59,24 +59,24 @@ func (e *Emitter) Merge(ctx context.Context, ranges []batch.Range) (_ []batch.Ra
 	}
 	m := &e.merger
 	inputs, begins := e.mergeInputs(ranges)
-	if len(inputs) < 2 || !slices.ContainsFunc(inputs, m.isPending) {
+	if len(inputs) < 2 || !slices.ContainsFunc(inputs, m.needsMerging) {
 		m.isWaiting.Store(false)
 		return ranges, false, nil
 	}
-	lanes, cut, err := e.scanInputs(ctx, inputs, len(begins) > 1)
+	scanned, cut, err := e.scanInputs(ctx, inputs, len(begins) > 1)
 	if cause, ok := errors.AsType[*batch.Error](err); ok && cause.Kind == batch.Permanent {
 		return ranges, false, nil // the batch fails to read the same range, and reports that
 	}
 	if err != nil {
 		return nil, false, err
 	}
-	if isWaiting := cut == math.MinInt64; m.isWaiting.Swap(isWaiting) != isWaiting {
+	if isWaiting := cut == cutAll; m.isWaiting.Swap(isWaiting) != isWaiting {
 		e.wakeAll()
 	}
-	cut = e.cutAtMoves(lanes, begins, cut)
+	cut = e.cutAtMoves(scanned, begins, cut)
 	var kept []batch.Range
 	for i, in := range inputs {
-		if end, found := lanes[i].firstAfter(cut); found {
+		if end, found := scanned[i].firstAfter(cut); found {
 			in.End = end
 			in.LeaderEpoch = in.p.unplan(end)
 		}
@@ -87,9 +87,9 @@ func (e *Emitter) Merge(ctx context.Context, ranges []batch.Range) (_ []batch.Ra
 	return kept, true, nil
 }
 
-// isPending reports whether a partition may have unplanned records from before the end of the merge.
-func (m *merger) isPending(in input) bool {
-	offset, isKnown := m.passed[in.p]
+// needsMerging reports whether a partition may have unplanned records from before the end of the merge.
+func (m *merger) needsMerging(in input) bool {
+	offset, isKnown := m.mergeEndOffset[in.p]
 	return !isKnown || in.Start < offset
 }
 
@@ -111,108 +111,108 @@ func (e *Emitter) mergeInputs(ranges []batch.Range) (inputs []input, begins map[
 		in.isUnreadable = p.trouble(now) != nil
 		in.hasMore = in.isUnreadable || !p.answered || end < 0 || in.End < end
 		inputs = append(inputs, in)
-		if p.begins > 0 {
-			first = min(first, p.begins)
-			last = max(last, p.begins)
+		if p.firstTimestamp > 0 {
+			first = min(first, p.firstTimestamp)
+			last = max(last, p.firstTimestamp)
 		}
-		if earliest := begins[p.id.Topic]; earliest == 0 || p.begins > 0 && p.begins < earliest {
-			begins[p.id.Topic] = p.begins
+		if earliest := begins[p.id.Topic]; earliest == 0 || p.firstTimestamp > 0 && p.firstTimestamp < earliest {
+			begins[p.id.Topic] = p.firstTimestamp
 		}
 		p.mu.Unlock()
 	}
 	m := &e.merger
-	until := last + min(producerDelay.Milliseconds(), delayPerSpread*max(last-first, 0))
-	if until != m.until || m.passed == nil {
+	until := last + min(producerDelay.Milliseconds(), maxDelayFactor*max(last-first, 0))
+	if until != m.until || m.mergeEndOffset == nil {
 		m.until = until
-		m.passed = map[*partition]int64{}
+		m.mergeEndOffset = map[*partition]int64{}
 		m.cuts = 0
 	}
 	return inputs, begins
 }
 
-// scanInputs reads the ranges, and returns a lane for each input. All records before cut are in those lanes, or in earlier
-// batches.
-func (e *Emitter) scanInputs(ctx context.Context, inputs []input, hasTopics bool) (lanes []lane, cut int64, _ error) {
+// scanInputs reads the ranges, and returns one result for each input. All records before cut are in those ranges, or in
+// earlier batches.
+func (e *Emitter) scanInputs(ctx context.Context, inputs []input, hasSeveralTopics bool) (scanned []scannedRange, cut int64, _ error) {
 	m := &e.merger
 	// If all readable partitions are past the merge, an earlier run has completed it, and an outage need not stop them.
-	isUnderWay := slices.ContainsFunc(inputs, func(in input) bool { return !in.isUnreadable && m.isPending(in) })
-	holdsOthers := func(in input) bool { return isUnderWay && in.hasMore && m.isPending(in) }
+	isUnderWay := slices.ContainsFunc(inputs, func(in input) bool { return !in.isUnreadable && m.needsMerging(in) })
+	holdsOthers := func(in input) bool { return isUnderWay && in.hasMore && m.needsMerging(in) }
 	cut = noCut
 	if slices.ContainsFunc(inputs, func(in input) bool { return in.Start == in.End && holdsOthers(in) }) {
-		cut = math.MinInt64
+		cut = cutAll
 	}
 	for _, in := range inputs {
-		l, err := e.scan(ctx, in, cut, hasTopics)
+		s, err := e.scan(ctx, in, cut, hasSeveralTopics)
 		if err != nil {
 			return nil, 0, err
 		}
-		lanes = append(lanes, l)
+		scanned = append(scanned, s)
 		if !in.hasMore && e.now().UnixMilli() > m.until {
-			e.notePassed(in.p, in.End)
+			e.noteMergeEnd(in.p, in.End)
 		}
 		if holdsOthers(in) {
-			cut = min(cut, l.reached)
+			cut = min(cut, s.maxTimestamp)
 		}
 	}
-	return lanes, cut, nil
+	return scanned, cut, nil
 }
 
-// notePassed records the first offset at which a partition is seen to be past the merge.
-func (e *Emitter) notePassed(p *partition, offset int64) {
-	if _, isKnown := e.merger.passed[p]; !isKnown {
-		e.merger.passed[p] = offset
+// noteMergeEnd records the first offset at which a partition is seen to be past the merge.
+func (e *Emitter) noteMergeEnd(p *partition, offset int64) {
+	if _, isKnown := e.merger.mergeEndOffset[p]; !isKnown {
+		e.merger.mergeEndOffset[p] = offset
 		e.signal() // records that wait may be free now
 	}
 }
 
-var errScanned = errors.New("the rest of the range is not needed")
+var errStopScan = errors.New("the rest of the range is not needed")
 
 // scan reads an input's range, up to the first record that has to wait because of the cut. Records without a key have no
 // order among the partitions of one topic.
-func (e *Emitter) scan(ctx context.Context, in input, cut int64, hasTopics bool) (lane, error) {
-	l := lane{topic: in.Topic, reached: math.MinInt64}
+func (e *Emitter) scan(ctx context.Context, in input, cut int64, hasSeveralTopics bool) (scannedRange, error) {
+	s := scannedRange{topic: in.Topic, maxTimestamp: math.MinInt64}
 	if in.Start == in.End {
-		return l, nil
+		return s, nil
 	}
-	within := in.Start // the offset after the last record before the end of the merge
+	endOfMerged := in.Start // the offset after the last record before the end of the merge
 	err := e.Read(ctx, in.Range, func(c *batch.Chunk) error {
 		for i := range c.Records {
 			r := &c.Records[i]
-			l.reached = max(l.reached, r.Timestamp)
-			if l.reached <= e.merger.until {
-				within = r.Offset + 1
+			s.maxTimestamp = max(s.maxTimestamp, r.Timestamp)
+			if s.maxTimestamp <= e.merger.until {
+				endOfMerged = r.Offset + 1
 			}
 			switch {
 			case len(r.Key) > 0:
-				l.records = append(l.records, keyed{offset: r.Offset, time: l.reached, key: xxhash.Sum64(r.Key)})
-			case hasTopics:
-				l.records = append(l.records, keyed{offset: r.Offset, time: l.reached})
+				s.records = append(s.records, keyed{offset: r.Offset, time: s.maxTimestamp, key: xxhash.Sum64(r.Key)})
+			case hasSeveralTopics:
+				s.records = append(s.records, keyed{offset: r.Offset, time: s.maxTimestamp})
 			default:
 				continue
 			}
-			if l.reached > cut {
-				return errScanned
+			if s.maxTimestamp > cut {
+				return errStopScan
 			}
 		}
 		return nil
 	})
-	if l.reached > e.merger.until {
-		e.notePassed(in.p, within)
+	if s.maxTimestamp > e.merger.until {
+		e.noteMergeEnd(in.p, endOfMerged)
 	}
-	if errors.Is(err, errScanned) {
-		return l, nil
+	if errors.Is(err, errStopScan) {
+		return s, nil
 	}
-	return l, err
+	return s, err
 }
 
-// cutAtMoves lowers a cut so that the order of the lanes within the batch does no harm.
-func (e *Emitter) cutAtMoves(lanes []lane, begins map[string]int64, cut int64) int64 {
+// cutAtMoves lowers a cut so that the order of the ranges within the batch does no harm.
+func (e *Emitter) cutAtMoves(scanned []scannedRange, begins map[string]int64, cut int64) int64 {
 	m := &e.merger
-	cut = cutAtLaterTopics(lanes, begins, cut)
+	cut = cutAtLaterTopics(scanned, begins, cut)
 	if m.cuts == maxCuts {
 		return cut
 	}
-	lower := cutAtMovedKeys(lanes, cut)
+	lower := cutAtMovedKeys(scanned, cut)
 	if lower == cut {
 		return cut
 	}

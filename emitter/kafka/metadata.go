@@ -208,7 +208,7 @@ func (e *Emitter) updatePartitions(t *topic, mt *kmsg.MetadataResponseTopic, now
 				start = e.cfg.Start
 			}
 			p = newPartition(id, t, start, e.log)
-			p.begins = now.UnixMilli()
+			p.firstTimestamp = now.UnixMilli()
 			e.addPartition(p)
 			if e.opened {
 				e.log.Info("partition appeared", "topic", t.name, "partition", mp.Partition)

@@ -34,10 +34,10 @@ type partition struct {
 	start Start // how to resolve the start; Earliest for those that appeared later
 	// committed is the offset that the group of Start "committed" holds, -1 if none.
 	committed int64
-	// begins is the timestamp of its first record, or the time at which it was found without any, in milliseconds. Until
+	// firstTimestamp is that of its first record, or the time at which it was found without any, in milliseconds. Until
 	// the leader has said that, it is the time of its discovery, or 0 if it has a saved position.
-	begins             int64
-	hasListedBeginning bool
+	firstTimestamp int64
+	hasListedFirst bool
 
 	leader      int32 // broker id, -1 while there is none
 	leaderEpoch int32

@@ -25,9 +25,9 @@ type unsettled struct {
 	logStart, logEnd       int64 // the log's current start offset and high watermark
 	end                    int64 // the end under the source's isolation
 	atTime                 int64 // the first offset of the start's timestamp, -1 if none
-	begins                 int64 // see partition
+	firstTimestamp         int64 // see partition
 	epochEnd               epochEnd
-	needsBeginning         bool
+	needsFirst             bool
 	needsEnd, needsAtTime  bool
 	needsEpoch, needsCheck bool
 	replaced               bool // another leader has written the offset before next
@@ -43,7 +43,7 @@ func (e *Emitter) settle(ctx context.Context, leader int32, parts []*partition) 
 		u := &unsettled{
 			p: p, state: p.state, start: p.start, committed: p.committed,
 			next: p.buf.next, epoch: p.epoch, leaderEpoch: p.leaderEpoch,
-			needsBeginning: e.orderMatters && !p.hasListedBeginning,
+			needsFirst: e.orderMatters && !p.hasListedFirst,
 		}
 		verify := p.verify
 		p.mu.Unlock()
@@ -128,10 +128,10 @@ func (e *Emitter) ask(ctx context.Context, leader int32, us []*unsettled) {
 		func(u *unsettled, a answer) { u.end = a.offset })
 	offsets(e.cfg.Isolation, func(u *unsettled) int64 { return u.start.at.UnixMilli() },
 		func(u *unsettled) bool { return u.needsAtTime }, func(u *unsettled, a answer) { u.atTime = a.offset })
-	offsets(ReadUncommitted, fixed(0), func(u *unsettled) bool { return u.needsBeginning }, func(u *unsettled, a answer) {
-		u.begins = e.now().UnixMilli()
+	offsets(ReadUncommitted, fixed(0), func(u *unsettled) bool { return u.needsFirst }, func(u *unsettled, a answer) {
+		u.firstTimestamp = e.now().UnixMilli()
 		if a.offset >= 0 {
-			u.begins = min(a.time, u.begins)
+			u.firstTimestamp = min(a.time, u.firstTimestamp)
 		}
 	})
 
@@ -219,9 +219,9 @@ func (u *unsettled) apply() (batch.Position, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.clearError()
-	if u.needsBeginning {
-		p.begins = u.begins
-		p.hasListedBeginning = true
+	if u.needsFirst {
+		p.firstTimestamp = u.firstTimestamp
+		p.hasListedFirst = true
 	}
 	if p.state == admitted {
 		if u.state == admitted && p.leaderEpoch == u.leaderEpoch {
