@@ -248,7 +248,7 @@ func (s *Sink) timestamp(ctx context.Context, topic string, own int64, batchTime
 		return time.UnixMilli(own)
 	}
 	now := s.attemptedAt.UnixMilli()
-	if own > now || own <= now-shortestRetention.Milliseconds() {
+	if own > now || own <= now-minCheckedAge.Milliseconds() {
 		own = s.rulesOf(ctx, topic).clamp(own, now)
 	}
 	return time.UnixMilli(own)

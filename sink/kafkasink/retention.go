@@ -9,9 +9,9 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
-// shortestRetention is the age below which a timestamp is not compared with the topic's limits. Live output thus
+// minCheckedAge is the age below which a timestamp is not compared with the topic's limits. Live output thus
 // needs no request for its settings.
-const shortestRetention = time.Second
+const minCheckedAge = time.Second
 
 var retentionRemedy = phrase.Of("set the topic's message.timestamp.type to LogAppendTime, raise its retention.ms, or %s "+
 	"on the sink; the first and the last protect only the records that are written afterwards",
@@ -21,7 +21,7 @@ var retentionRemedy = phrase.Of("set the topic's message.timestamp.type to LogAp
 // Config.ExactTimestamps.
 func (s *Sink) checkRetention(ctx context.Context, topic string, timestamp time.Time) {
 	age := time.Since(timestamp)
-	if age < shortestRetention || s.pastRetention[topic] {
+	if age < minCheckedAge || s.pastRetention[topic] {
 		return
 	}
 	rules := s.rulesOf(ctx, topic)

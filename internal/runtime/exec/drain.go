@@ -102,7 +102,7 @@ func (x *Executor) StillOpen(ctx context.Context) ([]OpenWindows, error) {
 				o.Lateness = src.Time.Lateness
 			}
 			if head.Times.PartTime(o.HeldBy) == txstate.NoTime && allIdle.Marks[s.TimeSources[k]] > mark {
-				o.IdleAt = ask(x.line, func(m *timing.Machine) time.Time { return m.UnusedAt(src.ID, positions) })
+				o.IdleAt = ask(x.line, func(m *timing.Machine) time.Time { return m.IdleAt(src.ID, positions) })
 			}
 		}
 	}

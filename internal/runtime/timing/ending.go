@@ -81,7 +81,7 @@ func (m *Machine) approachEnd(ev EndsCommitted) (replan bool) {
 
 // needsSettling reports whether partitions are idle that the batches so far could not know of.
 func (m *Machine) needsSettling(ev EndsCommitted) bool {
-	return m.findUnused(ev) || m.end.missedIdleness && ev.View.Waits.Exist()
+	return m.findIdleAtEnd(ev) || m.end.missedIdleness && ev.View.Waits.Exist()
 }
 
 func (e *ending) noteStart(txid batch.Txid) {

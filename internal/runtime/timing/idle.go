@@ -11,7 +11,7 @@ import (
 )
 
 // An idle partition does not hold the watermark back. A partition is idle if it has no unread record and has shown no
-// event time for the idle timeout, if it is dormant or unused, or if its source does not list it any more.
+// event time for the idle timeout, if it is dormant, or if its source does not list it any more. See also idle_at_end.go.
 
 // maxListedUnlisted is the number of partitions that their sources no longer list, such as deleted files, up to which a
 // batch names them as idle. Beyond it, the batch names the active partitions instead, if those are fewer. It always does
@@ -58,7 +58,7 @@ func (m *Machine) classify(v *View, now time.Time, ranges []batch.Range) (idle, 
 		active = append(active, batch.Partition{Source: s.ID})
 		found := v.Sources[s.index]
 		for st, supply := range found.supplies {
-			if s.isIdle(st, supply, now, ranges) || s.staysUnused(found, st, ranges) {
+			if s.isIdle(st, supply, now, ranges) || s.staysIdleAtEnd(found, st, ranges) {
 				idle = append(idle, st.Partition)
 			} else {
 				active = append(active, st.Partition)

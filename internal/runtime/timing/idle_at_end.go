@@ -11,14 +11,14 @@ import (
 )
 
 // A partition without an event time holds back all windows of its source, and a bounded run seldom lasts until it is
-// idle. At the end of the run, such a partition is therefore unused, and so idle, in two cases:
+// idle. At the end of the run, such a partition therefore counts as idle in two cases:
 //
 //   - Its idle timeout has passed, perhaps since an earlier run.
 //   - It has had no record, and the source's first record is older than the timeout. A run that had been reading all
 //     along would have found it idle.
 
-// findUnused notes the unused partitions, and reports whether a batch without data would now raise a watermark.
-func (m *Machine) findUnused(ev EndsCommitted) (raises bool) {
+// findIdleAtEnd notes those partitions, and reports whether a batch without data would now raise a watermark.
+func (m *Machine) findIdleAtEnd(ev EndsCommitted) (raises bool) {
 	v := ev.View
 	found := false
 	for _, s := range m.timed {
@@ -30,7 +30,7 @@ func (m *Machine) findUnused(ev EndsCommitted) (raises bool) {
 				continue
 			}
 			if isOld && !p.hadRecords || p.count.hasExpired(ev.Now, s.timeout) {
-				s.unused[st.Partition] = true
+				s.idleAtEnd[st.Partition] = true
 				found = true
 			}
 		}
@@ -59,10 +59,10 @@ func (s *source) beganBefore(v *View, limit time.Time) bool {
 	return slices.ContainsFunc(v.Sources[s.index].Partitions, hasOldFile) || slices.ContainsFunc(v.Waits.States, hasOldWindow)
 }
 
-// staysUnused reports whether an unused partition shows no sign of a record. Its source need not have confirmed that yet,
-// because the run has read up to its end offset.
-func (s *source) staysUnused(found *Source, st *emitter.Status, ranges []batch.Range) bool {
-	if !s.unused[st.Partition] || st.Err != nil || found.IsBlocked {
+// staysIdleAtEnd reports whether a partition that findIdleAtEnd has noted shows no sign of a new record. Its source need
+// not have confirmed that yet, because the run has read up to its end offset.
+func (s *source) staysIdleAtEnd(found *Source, st *emitter.Status, ranges []batch.Range) bool {
+	if !s.idleAtEnd[st.Partition] || st.Err != nil || found.IsBlocked {
 		return false
 	}
 	_, moves := rangeOf(ranges, st.Partition)
@@ -70,9 +70,9 @@ func (s *source) staysUnused(found *Source, st *emitter.Status, ranges []batch.R
 	return !moves && p != nil && max(st.End, st.LogEnd) <= p.next
 }
 
-// UnusedAt returns the time from which a further bounded run finds all partitions of a source unused that have no event
-// time, given the committed positions. It returns the zero time if there is no such partition.
-func (m *Machine) UnusedAt(source string, positions []txstate.SavedPosition) (at time.Time) {
+// IdleAt returns the time from which a further bounded run counts all of a source's partitions without an event time as
+// idle, given the committed positions. It returns the zero time if there is no such partition.
+func (m *Machine) IdleAt(source string, positions []txstate.SavedPosition) (at time.Time) {
 	s := m.byName[source]
 	for _, p := range positions {
 		if p.Source != source || p.EventTime != txstate.NoTime || p.MovedAt.IsZero() {

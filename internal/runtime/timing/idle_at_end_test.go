@@ -44,7 +44,7 @@ func TestAFurtherRunPassesAnEmptyPartitionAtThePromisedTime(t *testing.T) {
 			Txid: 1, Times: watermark.Restore(p, positions, nil),
 			Sources: map[int]*Source{0: {Partitions: []emitter.Status{{Partition: used, End: -1}, c.status}}},
 		}
-		now := m.UnusedAt("a", positions).Add(-c.early)
+		now := m.IdleAt("a", positions).Add(-c.early)
 		m.Step(EndsCommitted{Ends: map[batch.Partition]int64{used: 3, empty: 0}, Now: now, View: v})
 		if got := m.State().Phase; got != c.want {
 			t.Errorf("%s: the phase is %d, want %d", c.name, got, c.want)

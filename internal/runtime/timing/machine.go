@@ -58,7 +58,7 @@ type source struct {
 
 	firstRecord     time.Time                // the earliest Read.First of this run
 	lacksTimestamps bool                     // a range of this run has had records, but no Read.First
-	unused          map[batch.Partition]bool // see findUnused
+	idleAtEnd       map[batch.Partition]bool // see findIdleAtEnd
 }
 
 // partition is what the machine remembers of a partition.
@@ -76,7 +76,7 @@ func New(cfg Config) *Machine {
 	m := &Machine{cfg: cfg, byName: map[string]*source{}}
 	awaited := Awaited(cfg.Plan)
 	for i, src := range cfg.Plan.Sources {
-		s := &source{Source: src, index: i, isAwaited: slices.Contains(awaited, i), unused: map[batch.Partition]bool{}}
+		s := &source{Source: src, index: i, isAwaited: slices.Contains(awaited, i), idleAtEnd: map[batch.Partition]bool{}}
 		if src.Time == nil && !s.isAwaited {
 			continue
 		}
@@ -194,7 +194,7 @@ func (m *Machine) archive(parts []batch.Partition) {
 func (m *Machine) launch(b *batch.Batch) {
 	for _, r := range b.Ranges {
 		if s, p := m.find(r.Partition); p != nil {
-			delete(s.unused, r.Partition)
+			delete(s.idleAtEnd, r.Partition)
 			p.next = r.End
 			p.count.assumeTime(b.Time)
 		}

@@ -24,7 +24,7 @@ func TestSimulation(t *testing.T) {
 	t.Log(seen)
 	for _, situation := range []string{
 		"idle", "idle with tombstones", "advance", "held watermark", "step", "held clock", "due by idleness", "drain", "settled",
-		"unused",
+		"idle at the end",
 	} {
 		if seen[situation] == 0 {
 			t.Errorf("no seed has reached the situation %q", situation)
@@ -158,8 +158,8 @@ func (w *world) finishBounded() {
 	for source, mark := range w.times.Marks {
 		lowest := int64(timing.Never)
 		for _, p := range w.parts {
-			if p.source == source && w.isUnused(p) {
-				w.seen["unused"]++
+			if p.source == source && w.isIdleAtEnd(p) {
+				w.seen["idle at the end"]++
 			} else if p.source == source {
 				lowest = min(lowest, w.times.PartTime(p.Partition))
 			}
@@ -171,14 +171,14 @@ func (w *world) finishBounded() {
 	}
 }
 
-// isUnused reports whether a bounded run is at its end, and a partition has stayed empty in a source that is not new.
-func (w *world) isUnused(p *partition) bool {
+// isIdleAtEnd reports whether a bounded run is at its end, and a partition has stayed empty in a source that is not new.
+func (w *world) isIdleAtEnd(p *partition) bool {
 	first := w.firstRead[p.source]
 	return w.isAtEnd && p.end() == 0 && !first.IsZero() && w.now.Sub(first) >= idleTimeout
 }
 
-// mayBeUnused is isUnused, but also accepts old event times from a source with files, whose records have no timestamps.
-func (w *world) mayBeUnused(p *partition) bool {
+// mayBeIdleAtEnd is isIdleAtEnd, but also accepts old event times from a source with files, whose records have no timestamps.
+func (w *world) mayBeIdleAtEnd(p *partition) bool {
 	hasFile, isOld := false, false
 	for _, q := range w.parts {
 		for _, r := range q.records[:q.saved.Next] {
@@ -186,7 +186,7 @@ func (w *world) mayBeUnused(p *partition) bool {
 			isOld = isOld || q.source == p.source && r.eventTime != txstate.NoTime && r.eventTime <= w.now.Add(-idleTimeout).UnixNano()
 		}
 	}
-	return w.isUnused(p) || w.isAtEnd && hasFile && isOld
+	return w.isIdleAtEnd(p) || w.isAtEnd && hasFile && isOld
 }
 
 func (w *world) require(holds bool, format string, args ...any) {
@@ -213,7 +213,7 @@ func (w *world) checkIdle(b *batch.Batch) {
 			w.require(b.Time.Sub(p.shownAt) >= idleTimeout, "1: %s is idle, but showed a time at %s", p.Partition, p.shownAt)
 			isWatched := w.cfg.Bounded || b.Time.Sub(p.disturbedAt) >= idleTimeout
 			w.require(isWatched, "1: %s is idle, but was not watched until %s", p.Partition, p.disturbedAt)
-			if p.end() == 0 && !w.mayBeUnused(p) {
+			if p.end() == 0 && !w.mayBeIdleAtEnd(p) {
 				w.require(b.Time.Sub(p.addedAt) >= idleTimeout, "1: %s is idle, but new", p.Partition)
 			}
 			w.seen["idle"]++

@@ -228,7 +228,7 @@ func (p *Progress) find(s *suspect) *finding {
 	isBusy := !s.Idle && p.Now.Sub(holder.ArrivedAt) < busyFor
 	name := p.Plan.NamePartition(s.HeldBy)
 	isFrozen := isBusy && holder.ArrivedAt.After(p.Raised[s.index])
-	if isFrozen && p.isOvertaken(s, holder) {
+	if isFrozen && p.isWatermarkAhead(s, holder) {
 		return p.recordAhead(s)
 	}
 	if isFrozen && holder.IsLate {
@@ -310,9 +310,9 @@ func (p *Progress) olderRecords(s *suspect, holder Reading) *finding {
 	return oldRecords(s.HeldBy, reason)
 }
 
-// isOvertaken reports whether the holder's records agree with the clock, while the watermark is further than any such
+// isWatermarkAhead reports whether the holder's records agree with the clock, while the watermark is further than any such
 // record could have raised it.
-func (p *Progress) isOvertaken(s *suspect, holder Reading) bool {
+func (p *Progress) isWatermarkAhead(s *suspect, holder Reading) bool {
 	rule := p.Plan.Sources[s.index].Time
 	offBy := timeOf(rule.Clock(holder.ArrivedAt)).Sub(holder.Latest)
 	isOnTime := -skewMargin <= offBy && offBy-skewMargin <= rule.Lateness
