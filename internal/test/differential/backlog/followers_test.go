@@ -55,7 +55,8 @@ func rankingOf(function, order string, place func(sorted []boardRow, i int) int)
 		for _, rows := range byWindow(sums, shortWindow) {
 			slices.SortFunc(rows, func(a, b boardRow) int { return cmp.Or(cmp.Compare(b.V, a.V), cmp.Compare(a.K, b.K)) })
 			for i, r := range rows {
-				if r.Place = int64(place(rows, i)); r.Place <= 2 {
+				r.Place = int64(place(rows, i))
+				if r.Place <= 2 {
 					ranked = append(ranked, r)
 				}
 			}
