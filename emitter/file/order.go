@@ -29,9 +29,9 @@ type rank struct {
 	isBegun  bool // records have been read from it
 
 	// The remaining fields are working values of a sort.
-	index int // in the caller's list
-	day   string
-	turn  int64
+	index    int    // in the caller's list
+	sortDate string // see sortByDate
+	sortTime int64  // see sortByArrival
 }
 
 // conflict is a pair of waiting files whose names and modification times disagree.
@@ -150,14 +150,14 @@ func sortByName(files []*rank) {
 // Each series keeps its order, because a counter after a date can look like a time.
 func sortByDate(files []*rank) {
 	for i, r := range files {
-		r.day = r.date
+		r.sortDate = r.date
 		if i > 0 && r.series == files[i-1].series {
-			r.day = max(r.day, files[i-1].day)
+			r.sortDate = max(r.sortDate, files[i-1].sortDate)
 		}
 	}
-	slices.SortStableFunc(files, func(a, b *rank) int { return strings.Compare(a.day, b.day) })
-	for _, sameDay := range groups(files, func(a, b *rank) bool { return a.day == b.day }) {
-		sortByArrival(sameDay)
+	slices.SortStableFunc(files, func(a, b *rank) int { return strings.Compare(a.sortDate, b.sortDate) })
+	for _, sameDate := range groups(files, func(a, b *rank) bool { return a.sortDate == b.sortDate }) {
+		sortByArrival(sameDate)
 	}
 }
 
@@ -176,17 +176,18 @@ func sortByArrival(files []*rank) *conflict {
 	}
 	areRandom := 2*random >= waiting
 	c := findConflict(files)
-	var floor, highest int64 // of the files that the current one follows; of those and its peers
+	var floor int64   // the highest sortTime of the files that the current one must follow
+	var highest int64 // the highest sortTime since the last name that is unrelated to the one before it
 	for i, r := range files {
 		switch {
 		case r.isBegun:
-			r.turn = 0
+			r.sortTime = 0
 		case c == nil && !areRandom:
-			r.turn = 1
+			r.sortTime = 1
 		case waiting > maxExactlyTimed:
-			r.turn = max(r.modified.Truncate(timeTolerance).UnixMicro(), 1)
+			r.sortTime = max(r.modified.Truncate(timeTolerance).UnixMicro(), 1)
 		default:
-			r.turn = max(r.modified.UnixMicro(), 1)
+			r.sortTime = max(r.modified.UnixMicro(), 1)
 		}
 		switch prev := files[max(i-1, 0)]; {
 		case r.follows(&prev.fileName):
@@ -194,12 +195,12 @@ func sortByArrival(files []*rank) *conflict {
 		case r.stem != prev.stem:
 			floor, highest = 0, 0
 		case r.id == prev.id && countsUpTo(onlyDifference(prev.text, r.text)): // two files of one job
-			r.turn = max(r.turn, prev.turn)
+			r.sortTime = max(r.sortTime, prev.sortTime)
 		}
-		r.turn = max(r.turn, floor)
-		highest = max(highest, r.turn)
+		r.sortTime = max(r.sortTime, floor)
+		highest = max(highest, r.sortTime)
 	}
-	slices.SortStableFunc(files, func(a, b *rank) int { return cmp.Compare(a.turn, b.turn) })
+	slices.SortStableFunc(files, func(a, b *rank) int { return cmp.Compare(a.sortTime, b.sortTime) })
 	if c == nil || areRandom || mayBeRandom(&c.firstByName.fileName, &c.firstByTime.fileName) {
 		return nil
 	}
@@ -208,16 +209,17 @@ func sortByArrival(files []*rank) *conflict {
 
 // findConflict looks for a waiting file that is much older than one before it, and does not clearly follow that one.
 func findConflict(files []*rank) *conflict {
-	var newest, rival *rank // of all files so far; of those that the current one does not follow
+	var newest *rank          // the last modified of the waiting files so far
+	var newestUnordered *rank // the last modified of those that the current file does not clearly follow
 	for i, r := range files {
 		if i > 0 && !r.follows(&files[i-1].fileName) {
-			rival = newest
+			newestUnordered = newest
 		}
 		if r.isBegun || r.isEmpty || r.modified.IsZero() {
 			continue
 		}
-		if rival != nil && rival.modified.Sub(r.modified) > timeTolerance {
-			return &conflict{rival, r}
+		if newestUnordered != nil && newestUnordered.modified.Sub(r.modified) > timeTolerance {
+			return &conflict{newestUnordered, r}
 		}
 		if newest == nil || r.modified.After(newest.modified) {
 			newest = r

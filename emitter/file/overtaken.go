@@ -67,11 +67,11 @@ func (e *Emitter) lastOfEachSeries() map[series]*rank {
 	return last
 }
 
-// isDatedByTime reports whether the name has a date or an age that only the modification time can confirm.
-func (r *rank) isDatedByTime() bool { return r.endsInYear || r.log != "" && r.date == "" }
+// needsModTime reports whether the name has a date or an age that only the modification time can confirm.
+func (r *rank) needsModTime() bool { return r.endsInYear || r.log != "" && r.date == "" }
 
 func (r *rank) isLaterInSeries(other *rank) bool {
-	if r.isDatedByTime() && !r.modified.Equal(other.modified) {
+	if r.needsModTime() && !r.modified.Equal(other.modified) {
 		return r.modified.After(other.modified)
 	}
 	return r.key > other.key
@@ -82,7 +82,7 @@ func (r *rank) isBefore(other *rank) bool {
 	isOlder := !r.isEmpty && other.modified.Sub(r.modified) > timeTolerance
 	isNamedLater := r.key > other.key && r.follows(&other.fileName)
 	switch {
-	case r.isDatedByTime() && isOlder && !isNamedLater:
+	case r.needsModTime() && isOlder && !isNamedLater:
 		return true
 	case r.key >= other.key:
 		return false

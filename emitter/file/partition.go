@@ -77,11 +77,11 @@ type partition struct {
 	precedes bool
 	through  bool // this file and those before it are planned as far as the next one waits for
 	// followed says that a file which must be applied after this one has been found.
-	followed    bool
-	needsCommit bool  // its name is lower than that of prev, so the two cannot be in one batch
-	dormant     bool  // see emitter.Status.Dormant
-	turn        int   // its index in Emitter.sequence
-	rank        *rank // see Emitter.rankOf
+	followed       bool
+	waitsForCommit bool  // its name is lower than that of prev, so the two cannot be in one batch
+	dormant        bool  // see emitter.Status.Dormant
+	turn           int   // its index in Emitter.sequence
+	rank           *rank // see Emitter.rankOf
 }
 
 // low returns the lowest offset that can be planned without reading the file again.

@@ -13,7 +13,7 @@ func (e *Emitter) linkSequences() {
 		f.turn = i
 		f.prev = nil
 		f.precedes = false
-		f.needsCommit = prev != nil && f.id.Topic < prev.id.Topic
+		f.waitsForCommit = prev != nil && f.id.Topic < prev.id.Topic
 		switch {
 		case prev == nil:
 		case e.source.ordered || prev.id.Topic == f.id.Topic:
@@ -30,7 +30,7 @@ func (e *Emitter) linkSequences() {
 
 // isDue reports whether a file no longer waits for those before it.
 func (e *Emitter) isDue(f *partition) bool {
-	if !f.needsCommit {
+	if !f.waitsForCommit {
 		return f.prev == nil || f.prev.through
 	}
 	e.countCommitted()
@@ -46,7 +46,7 @@ func (e *Emitter) countCommitted() {
 			return
 		}
 		e.committed++
-		if e.sequence[e.committed].needsCommit {
+		if e.sequence[e.committed].waitsForCommit {
 			e.signal()
 			e.work.Broadcast()
 		}
