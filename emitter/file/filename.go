@@ -25,28 +25,35 @@ type fileName struct {
 	mayBeRotated bool // its last number may be a counter or an age
 }
 
-// A counter is below smallCounter, or at most maxCounterGap before the next one. Other numbers may be random.
 const (
-	smallCounter  = 1000
+	// longNumber is the number of digits from which a number may be random. Shorter numbers are counters.
+	longNumber = 8
+	// maxCounterGap is the largest step at which two long numbers are still taken for values of a counter.
 	maxCounterGap = 100
 )
 
 const (
 	yearPattern      = `(?:19|20)\d\d`
-	clockPattern     = `[0-2]\d[-:]?[0-5]\d(?:[-:]?[0-5]\d)?`
+	monthAndDay      = `(?:0[1-9]|1[0-2])(?:0[1-9]|[12]\d|3[01])`
+	clockPattern     = `[0-2]\d[-:]?[0-5]\d(?:[-:]?[0-5]\d(?:\d{3}){0,3})?`
 	separatorPattern = `(?:[-_./]|/[a-z]+=)`
 	// compactDate matches 20260302, and separatedDate 2026-03, 2026/3/2 and year=2026/month=03/day=02.
-	compactDate   = yearPattern + `(?:0[1-9]|1[0-2])(?:0[1-9]|[12]\d|3[01])`
+	compactDate   = yearPattern + monthAndDay
 	separatedDate = yearPattern + separatorPattern + `(?:1[0-2]|0?[1-9])(?:` + separatorPattern + `(?:[12]\d|3[01]|0?[1-9]))?`
 	dayOrMonth    = `(?:[0-3]?\d|(?i:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec))`
+	dateAndClock  = `(?:` + compactDate + `|` + separatedDate + `)(?:[-_T ]?` + clockPattern + `)?`
+	// compactStamp matches 2026030209 and 20260302093000123. A number that begins with 19 is more likely a Unix time.
+	compactStamp = `20\d\d` + monthAndDay + `\d+`
 )
 
 var (
 	digitRuns = regexp.MustCompile(`\d+`)
-	// dateInName matches a date and any time after it, unless they are part of a longer number.
-	dateInName = regexp.MustCompile(`(?:^|\D)((?:` + compactDate + `|` + separatedDate + `)(?:[-_T ]?` + clockPattern + `)?)(?:$|[-_./ TZ])`)
+	// dateInName matches a date and any time after it.
+	dateInName = regexp.MustCompile(`(?:^|\D)(` + dateAndClock + `|` + compactStamp + `)(?:$|[-_./ TZ])`)
 	// yearLastDate matches 28022026, 2-28-2026 and 28.Feb.2026.
 	yearLastDate = regexp.MustCompile(`(?:^|\D)(?:(?:[0-3]\d){2}|(?:` + dayOrMonth + `[-_.]){2})` + yearPattern + `(?:$|\D)`)
+	// sixDigitDate matches a number such as 280226, in which the day or the month may come first.
+	sixDigitDate = regexp.MustCompile(`^(?:0[1-9]|[12]\d|3[01]){2}\d\d$`)
 	// longWords matches a UUID, or a word that is long enough to be an id.
 	longWords = regexp.MustCompile(`[[:xdigit:]]{8}(?:-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}|[[:alnum:]]{6,}`)
 	// sortableID matches a ULID or a UUID of version 7. Both begin with the time at which they were made.
@@ -64,25 +71,35 @@ func parseName(text string, fixed int, exists func(name string) bool) fileName {
 	n.endsInYear = yearLastDate.MatchString(text[fixed:])
 	n.findID(plain, fixed)
 	n.findLog(exists)
-	if at := dateInName.FindStringSubmatchIndex(text[fixed:]); at != nil && !n.endsInYear {
-		start, end := fixed+at[2], fixed+at[3]
-		n.series = text[:start] + "\x00"
-		for _, digits := range digitRuns.FindAllString(text[start:end], -1) {
-			n.date += strings.Repeat("0", len(digits)%2) + digits
-		}
-	}
+	n.findDate(fixed)
 	return n
+}
+
+func (n *fileName) findDate(fixed int) {
+	at := dateInName.FindStringSubmatchIndex(n.text[fixed:])
+	if at == nil || n.endsInYear {
+		return
+	}
+	start, end := fixed+at[2], fixed+at[3]
+	date := n.text[start:end]
+	if before, isInID := strings.CutSuffix(n.id, date); isInID && idIn(before) != "" {
+		return // the id ends like a date by chance
+	}
+	n.series = n.text[:start] + "\x00"
+	for _, digits := range digitRuns.FindAllString(date, -1) {
+		n.date += fmt.Sprintf("%02s", digits)
+	}
 }
 
 func (n *fileName) findID(plain string, fixed int) {
 	for _, at := range longWords.FindAllStringIndex(plain[min(fixed, len(plain)):], -1) {
 		start, end := fixed+at[0], fixed+at[1]
-		if !isID(plain[start:end]) {
+		n.id = idIn(plain[start:end])
+		if n.id == "" {
 			continue
 		}
-		n.id = plain[start:end]
 		n.isRandom = !sortableID.MatchString(n.id)
-		n.key = byValue(plain[:start]) + n.id + byValue(plain[end:])
+		n.key = byValue(plain[:start]) + n.id + byValue(plain[start+len(n.id):])
 		n.stem = plain[:start]
 		if n.isPartOfJob() {
 			n.stem = n.stem[:strings.LastIndexByte(n.stem, '/')+1]
@@ -91,8 +108,24 @@ func (n *fileName) findID(plain string, fixed int) {
 	}
 }
 
-// isID reports whether a word looks generated: it is hexadecimal, or often changes between digits and cases of letters.
-func isID(word string) bool {
+// idIn returns the part of a word that looks generated, or "". That is a hexadecimal word, or one that often changes
+// between digits and cases of letters. A number at the end of the second kind is left out, because it may be a counter.
+func idIn(word string) string {
+	beforeNumber := trimNumber(word)
+	isHex := strings.Trim(word, "0123456789abcdefABCDEF-") == ""
+	isLongWithDigitsAndLetters := len(word) >= 8 && strings.ContainsAny(word, "0123456789") && beforeNumber != ""
+	switch {
+	case strings.HasPrefix(word, "000") && len(word) <= 24: // a hexadecimal counter
+		return ""
+	case isHex && (isLongWithDigitsAndLetters || looksMixed(word)) || sortableID.MatchString(word):
+		return word
+	case looksMixed(beforeNumber):
+		return beforeNumber
+	}
+	return ""
+}
+
+func looksMixed(word string) bool {
 	changes := 0
 	for i := 1; i < len(word); i++ {
 		a, b := rune(word[i-1]), rune(word[i])
@@ -100,10 +133,7 @@ func isID(word string) bool {
 			changes++
 		}
 	}
-	isHex := len(word) >= 8 && strings.Trim(word, "0123456789abcdefABCDEF-") == ""
-	isPadded := strings.HasPrefix(word, "000") && len(word) <= 24 // a hexadecimal counter
-	looksMixed := changes >= 3 && 4*changes >= len(word)
-	return !isPadded && (isHex && changes > 0 || looksMixed || sortableID.MatchString(word))
+	return changes >= 3 && 4*changes >= len(word)
 }
 
 // findLog recognizes a rotated file. A name such as data.csv.2 is taken for one only if data.csv exists, and may even then
@@ -161,6 +191,9 @@ func cutNumber(text string) (number, rest string) {
 	return text[:end], text[end:]
 }
 
+// trimNumber returns a text without its trailing digits.
+func trimNumber(text string) string { return strings.TrimRight(text, "0123456789") }
+
 // isPartOfJob reports whether a job such as Spark's has named the file. A job's parts appear in any order.
 func (n *fileName) isPartOfJob() bool { return strings.HasPrefix(path.Base(n.text), "part-") }
 
@@ -170,6 +203,13 @@ func (n *fileName) compareDates(other *fileName) int {
 	return strings.Compare(n.date[:common], other.date[:common])
 }
 
+// sharesSeriesAndDay reports whether two names have the same text before the same day. What follows the day may be a
+// counter that looks like a time, so their keys order them, and not their dates.
+func (n *fileName) sharesSeriesAndDay(other *fileName) bool {
+	day := n.date[:min(len(n.date), len("20060102"))]
+	return n.series == other.series && strings.HasPrefix(other.date, day)
+}
+
 // follows reports whether the names alone show that n is newer than a name that sorts before it.
 func (n *fileName) follows(earlier *fileName) bool {
 	switch {
@@ -177,19 +217,16 @@ func (n *fileName) follows(earlier *fileName) bool {
 		return false
 	case earlier.log != "" && (earlier.log == n.log || earlier.log == n.stem):
 		return true
-	case n.series == earlier.series && n.compareDates(earlier) > 0:
+	case n.compareDates(earlier) > 0:
 		return true
 	}
-	a, b := onlyDifference(earlier.stem, n.stem)
-	isPadded := strings.HasPrefix(a, "00")
-	areRound := strings.HasSuffix(a, "00") && strings.HasSuffix(b, "00")
-	return isPadded || areRound || countsUpTo(a, b)
+	return countsUpTo(onlyDifference(earlier.stem, n.stem))
 }
 
 // onlyDifference returns the numbers in which two texts differ, if that is their only difference.
 func onlyDifference(a, b string) (inA, inB string) {
 	i := commonPrefix(a, b)
-	i = len(strings.TrimRight(a[:i], "0123456789"))
+	i = len(trimNumber(a[:i]))
 	inA, restOfA := cutNumber(a[i:])
 	inB, restOfB := cutNumber(b[i:])
 	if restOfA != restOfB || inA == inB || inA == "" || inB == "" {
@@ -209,16 +246,24 @@ func commonPrefix(a, b string) int {
 
 // countsUpTo reports whether two numbers look like an earlier and a later value of a counter or of a Unix time.
 func countsUpTo(earlier, later string) bool {
-	if earlier == "" {
+	if earlier == "" || byValue(earlier) >= byValue(later) {
 		return false
 	}
+	mayBeDates := sixDigitDate.MatchString(earlier) && sixDigitDate.MatchString(later)
+	isShort := len(later) < longNumber && !mayBeDates
+	isPadded := strings.HasPrefix(later, "00")
+	return isShort || isPadded || isJustBelow(earlier, later)
+}
+
+// isJustBelow reports whether one number is lower than another, and too close to it for both to be random.
+func isJustBelow(earlier, later string) bool {
 	a, errA := strconv.ParseUint(earlier, 10, 64)
 	b, errB := strconv.ParseUint(later, 10, 64)
 	if errors.Join(errA, errB) != nil || a >= b {
 		return false
 	}
 	isUnixTime := len(later) >= len("1767225600") && later[0] == '1' && b-a < b/100 // half a year
-	return b < smallCounter || b-a <= maxCounterGap || isUnixTime
+	return b-a <= maxCounterGap || isUnixTime
 }
 
 // mayBeRandom reports whether two names seem to differ by chance: in an id, or in a long number that is no counter.
@@ -227,5 +272,5 @@ func mayBeRandom(n, other *fileName) bool {
 		return true
 	}
 	a, b := onlyDifference(n.stem, other.stem)
-	return max(len(a), len(b)) >= len("32767") && !n.endsInYear && !countsUpTo(a, b)
+	return max(len(a), len(b)) >= longNumber && !n.endsInYear && !countsUpTo(a, b)
 }

@@ -12,13 +12,8 @@ import (
 // This file decides in which order files are applied, where that matters. The source's paths come in the listed order.
 // The files of one path are sorted by their names. Modification times decide only what the names leave open.
 
-const (
-	// timeTolerance is the difference in modification times that copying a set of files can cause.
-	timeTolerance = time.Minute
-	// maxExactlyTimed is the number of waiting files up to which their exact modification times order them. More files are
-	// ordered to the minute, because each file that goes before a lower name takes another batch.
-	maxExactlyTimed = 256
-)
+// timeTolerance is the difference in modification times that copying a set of files can cause.
+const timeTolerance = time.Minute
 
 // rank has the facts about a file that decide when it is applied.
 type rank struct {
@@ -32,6 +27,7 @@ type rank struct {
 	index    int    // in the caller's list
 	sortDate string // see sortByDate
 	sortTime int64  // see sortByArrival
+	isPlaced bool   // placeDated has settled its order among the dated files
 }
 
 // conflict is a pair of waiting files whose names and modification times disagree.
@@ -109,12 +105,9 @@ func (s Source) sortRanks(all []*rank) (unsettled *conflict) {
 	slices.SortStableFunc(all, func(a, b *rank) int { return a.path - b.path })
 	for _, files := range groups(all, func(a, b *rank) bool { return a.path == b.path }) {
 		sortByName(files)
-		switch {
-		case s.ordered:
-		case slices.ContainsFunc(files, func(r *rank) bool { return r.date == "" }):
+		if !s.ordered {
+			placeDated(files)
 			unsettled = cmp.Or(unsettled, sortByArrival(files))
-		default:
-			sortByDate(files)
 		}
 	}
 	return unsettled
@@ -146,12 +139,43 @@ func sortByName(files []*rank) {
 	})
 }
 
+// placeDated puts the dated files in a list that is sorted by name into the order of their dates. Each undated file stays
+// after all files whose names are lower, as app.log stays after app.log-20260131.
+func placeDated(files []*rank) {
+	var dated []*rank
+	for _, r := range files {
+		r.isPlaced = false
+		if r.date != "" {
+			dated = append(dated, r)
+		}
+	}
+	sortByDate(dated)
+	merged := make([]*rank, 0, len(files))
+	for _, r := range files {
+		if r.date == "" {
+			merged = append(merged, r)
+			continue
+		}
+		for !r.isPlaced {
+			dated[0].isPlaced = true
+			merged = append(merged, dated[0])
+			dated = dated[1:]
+		}
+	}
+	copy(files, merged)
+}
+
+// staysAfter reports whether r goes after the file before it, whatever their modification times are.
+func (r *rank) staysAfter(prev *rank) bool {
+	return r.isPlaced && prev.isPlaced || r.follows(&prev.fileName)
+}
+
 // sortByDate merges the series of files that are sorted by name, so that export-2026-03-01 goes before changes-2026-03-02.
-// Each series keeps its order, because a counter after a date can look like a time.
+// Within one day, each series keeps its order.
 func sortByDate(files []*rank) {
 	for i, r := range files {
 		r.sortDate = r.date
-		if i > 0 && r.series == files[i-1].series {
+		if i > 0 && r.sharesSeriesAndDay(&files[i-1].fileName) {
 			r.sortDate = max(r.sortDate, files[i-1].sortDate)
 		}
 	}
@@ -161,13 +185,13 @@ func sortByDate(files []*rank) {
 	}
 }
 
-// sortByArrival reorders files that are sorted by name, except where one name clearly follows another. Files that have
-// been begun go first. The others go by their modification times, if most names are random or there is a conflict. It
-// returns that conflict, unless the names may be random.
+// sortByArrival reorders files that are sorted by name, except where one name clearly follows another or dates have
+// settled the order. Files that have been begun go first. The others go by their modification times, if most names are
+// random or there is a conflict. It returns that conflict, unless the names may be random.
 func sortByArrival(files []*rank) *conflict {
 	var waiting, random int
 	for _, r := range files {
-		if !r.isBegun {
+		if !r.isBegun && !r.isPlaced {
 			waiting++
 			if r.isRandom {
 				random++
@@ -176,28 +200,31 @@ func sortByArrival(files []*rank) *conflict {
 	}
 	areRandom := 2*random >= waiting
 	c := findConflict(files)
-	var floor int64   // the highest sortTime of the files that the current one must follow
-	var highest int64 // the highest sortTime since the last name that is unrelated to the one before it
+	var floor int64      // the highest sortTime of the files that the current one must follow
+	var highest int64    // the highest sortTime since the last name that is unrelated to the one before it
+	var lastPlaced int64 // the sortTime of the last file that was placed by its date
 	for i, r := range files {
 		switch {
 		case r.isBegun:
 			r.sortTime = 0
 		case c == nil && !areRandom:
 			r.sortTime = 1
-		case waiting > maxExactlyTimed:
-			r.sortTime = max(r.modified.Truncate(timeTolerance).UnixMicro(), 1)
 		default:
 			r.sortTime = max(r.modified.UnixMicro(), 1)
 		}
 		switch prev := files[max(i-1, 0)]; {
-		case r.follows(&prev.fileName):
+		case r.staysAfter(prev):
 			floor = highest
 		case r.stem != prev.stem:
 			floor, highest = 0, 0
-		case r.id == prev.id && countsUpTo(onlyDifference(prev.text, r.text)): // two files of one job
+		case r.id == prev.id && countsUpTo(onlyDifference(prev.text, r.text)): // one id with a counter
 			r.sortTime = max(r.sortTime, prev.sortTime)
 		}
 		r.sortTime = max(r.sortTime, floor)
+		if r.isPlaced {
+			r.sortTime = max(r.sortTime, lastPlaced)
+			lastPlaced = r.sortTime
+		}
 		highest = max(highest, r.sortTime)
 	}
 	slices.SortStableFunc(files, func(a, b *rank) int { return cmp.Compare(a.sortTime, b.sortTime) })
@@ -212,7 +239,7 @@ func findConflict(files []*rank) *conflict {
 	var newest *rank          // the last modified of the waiting files so far
 	var newestUnordered *rank // the last modified of those that the current file does not clearly follow
 	for i, r := range files {
-		if i > 0 && !r.follows(&files[i-1].fileName) {
+		if i > 0 && !r.staysAfter(files[i-1]) {
 			newestUnordered = newest
 		}
 		if r.isBegun || r.isEmpty || r.modified.IsZero() {

@@ -1,7 +1,6 @@
 package file
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -72,6 +71,7 @@ func TestTheOrderOfWaitingFiles(t *testing.T) {
 		{Paths("z*", "b*", "a*").Rotate(true), forwards, "z.log.1 z.log b-9.log b-10.log a"},
 		{Paths("export*", "changes/*"), backwards, "export changes/9 changes/10"},
 		{Paths("*"), time.Second, "f3a9c1e7.json b81d0c44.json 0a1b2c3d.json c0ffee12.json"},
+		{Paths("*"), time.Second, "fa9ce17 b81dc44 ab2cd31"},
 		{Paths("*"), time.Second, "tmp.Xa93kQz1Lp tmp.B7yTq0Zr2m"},
 		{Paths("*"), forwards, "tmp3920017754 tmp2187340912 tmp87340912"},
 		{Paths("*"), together, "01947123-77b0-7c1d-9e55-0a1b2c3d4e5f 0194712a-1f6e-7a09-8c3b-5d6e7f809a1b"},
@@ -80,6 +80,17 @@ func TestTheOrderOfWaitingFiles(t *testing.T) {
 		{Paths("*"), forwards, "part-00000-f3a9c1e7 part-00001-f3a9c1e7 part-00000-b81d0c44"},
 		{Paths("*"), forwards, "2026-03-02-f3a9c1e7 2026-03-02-b81d0c44 2026-03-03-0a1b2c3d"},
 		{Paths("*"), together, "a b c"},
+		{Paths("*"), backwards, "e-2026030123.json e-2026030301.json e-20260304.json"},
+		{Paths("*"), backwards, "e-20260301093000123 e-20260301093000456 e-20260302093000456"},
+		{Paths("*"), backwards, "e-20260301_093000123 e-20260301_103000456"},
+		{Paths("*"), together, "full-2026-03-01 changes-2026-03-02 manual"},
+		{Paths("*"), forwards, "full-2026-03-01 changes-2026-03-02 manual"},
+		{Paths("*"), forwards, "a-2026-03-01 manual z-2026-03-02"},
+		{Paths("*"), forwards, "full-2026-03-01 f3a9c1e7 changes-2026-03-02 b81d0c44"},
+		{Paths("*"), together, "a.log-20260131 b.log-20260131 a.log-20260201 a.log b.log-20260201 b.log"},
+		{Paths("*"), backwards, "export-4800 export-5001 export-48213 export-1250007"},
+		{Paths("*"), together, "s3export9.json s3export10.json"},
+		{Paths("*"), backwards, "k8sExport9.json k8sExport10.json"},
 		{Paths("*").OrderByArrival(), forwards, "28-02-2026 01-03-2026 02-03-2026"},
 		{Paths("*").OrderByArrival(), backwards, "9 10"},
 		{Paths("b*", "a*").OrderByName(), backwards, "a9 a10 b"},
@@ -107,6 +118,8 @@ func TestUnclearNamesStopIfTheirTimesDisagree(t *testing.T) {
 	for _, oldestFirst := range []string{
 		"28-02-2026.csv 01-03-2026.csv",
 		"28022026.csv 01032026.csv",
+		"280226.csv 010326.csv",
+		"export.csv changes-2026-03-02.csv",
 		"12-31-2025.csv 01-01-2026.csv",
 		"28-Feb-2026_10-15.csv 01-Mar-2026_11-15.csv",
 		"export.csv changes-1.csv",
@@ -140,6 +153,20 @@ func TestAFileThatArrivesAfterAnother(t *testing.T) {
 		{"a/app.log.1", "a/app.log.2", -time.Hour, true},
 		{"a/app.log.2", "a/app.log.1", time.Hour, false},
 		{"a/f3a9c1e7", "a/b81d0c44", -time.Hour, false},
+		{"a/e-2026030301.json", "a/e-2026030123.json", time.Hour, true},
+		{"a/e-20260302093000456", "a/e-20260301093000123", time.Hour, true},
+		{"a/e-20260302093000456", "a/e-20260302093000123", time.Hour, true},
+		{"a/202603029", "a/2026030210", time.Hour, false},
+		{"a/changes-2026-03-02", "a/full-2026-03-01", time.Hour, true},
+		{"a/changes-2026-03-02T1100", "a/full-2026-03-02T1000", time.Hour, true},
+		{"a/full-2026-03-02T1100", "a/changes-2026-03-02", time.Hour, false},
+		{"a/full-2026-03-01", "a/changes-2026-03-02", -time.Hour, false},
+		{"a/changes-2026-03-02", "a/manual", -time.Hour, false},
+		{"a/f3a9c1e7b20260302", "a/b81d0c44e20260301", time.Hour, false},
+		{"a/export-5000", "a/export-4800", time.Hour, true},
+		{"a/280226", "a/010326", time.Hour, false},
+		{"a/s3export10", "a/s3export9", time.Hour, true},
+		{"a/k8sExport10", "a/k8sExport9", time.Hour, true},
 	} {
 		t.Run(c.arrives+" after "+c.read, func(t *testing.T) {
 			dir := t.TempDir()
@@ -224,19 +251,50 @@ func TestOnlyTheCurrentNumberedFileHoldsTheWatermark(t *testing.T) {
 	}
 }
 
-func TestManyRandomNamesAreOrderedToTheMinute(t *testing.T) {
+func TestManyRandomNamesAreOrderedByTheirExactTimes(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	var files []*rank
-	for i := range 4 * maxExactlyTimed {
-		r := rankOfName(fmt.Sprintf("%016x.json", random.Uint64()))
-		r.modified = firstModified.Add(time.Duration(i) * time.Second)
+	for i := range 1000 {
+		r := rankOfName(fmt.Sprintf("%016x%016x.json", random.Uint64(), random.Uint64()))
+		r.modified = firstModified.Add(time.Duration(i) * 150 * time.Millisecond)
 		files = append(files, r)
 	}
 	want := slices.Clone(files)
-	slices.SortFunc(want, func(a, b *rank) int {
-		return cmp.Or(a.modified.Minute()-b.modified.Minute(), strings.Compare(a.text, b.text))
-	})
 	if c := Paths("*").sortRanks(files); c != nil || !slices.Equal(files, want) {
-		t.Errorf("the files are not ordered by minute and name; conflict: %v", c)
+		t.Errorf("the files are not ordered by their modification times; conflict: %v", c)
 	}
+}
+
+func TestDatedFilesKeepTheirOrderAmongOthers(t *testing.T) {
+	dated := []string{"z-2026-03-01", "a-2026-03-02", "n-2026-03-02", "a-2026-03-03"}
+	random := rand.New(rand.NewPCG(1, 2))
+	for _, others := range [][]string{{"manual"}, {"f3a9c1e7", "b81d0c44"}, {"0", "b", "zz"}} {
+		for range 50 {
+			var files []*rank
+			for _, name := range slices.Concat(dated, others) {
+				r := rankOfName(name)
+				r.modified = firstModified.Add(time.Duration(random.IntN(10)) * time.Hour)
+				files = append(files, r)
+			}
+			Paths("*").sortRanks(files)
+			files = slices.DeleteFunc(files, func(r *rank) bool { return slices.Contains(others, r.text) })
+			var got []string
+			for _, r := range files {
+				got = append(got, r.text[2:])
+			}
+			if len(got) != len(dated) || !slices.IsSorted(got) {
+				t.Fatalf("among %v, the dates are in the order %v", others, got)
+			}
+		}
+	}
+}
+
+func TestAnUndatedFileDoesNotMakeDatesUnclear(t *testing.T) {
+	dir := t.TempDir()
+	dated := []string{"full-2026-03-01", "a-2026-03-02-1", "a-2026-03-02-2", "changes-2026-03-03"}
+	deliver(t, dir, firstModified, -time.Hour, dated...)
+	deliver(t, dir, firstModified, 0, "manual")
+	r := mustBegin(t, orderMatters(t, dir, Paths("*")), nil)
+	defer r.close()
+	r.expect(append(dated, "manual")...)
 }

@@ -19,10 +19,10 @@ func (e *Emitter) refuseMisordered(added []*rank) error {
 	if !e.inOrder || e.source.onArrival || len(added) == 0 {
 		return nil
 	}
-	last := e.lastOfEachSeries()
+	last := e.findLastRead()
 	for _, r := range added {
-		read := last[series{r.path, r.series}]
-		if read == nil || !r.isBefore(read) {
+		read := last.after(r)
+		if read == nil {
 			continue
 		}
 		cause := fmt.Errorf("this new file belongs before %q, which has been read, so its rows could replace newer ones", read.text)
@@ -51,20 +51,40 @@ type series struct {
 	name string
 }
 
-// lastOfEachSeries returns the last file of each series from which records have been read.
-func (e *Emitter) lastOfEachSeries() map[series]*rank {
-	last := map[series]*rank{}
+// lastRead has the last files from which records have been read.
+type lastRead struct {
+	bySeries map[series]*rank
+	byDate   map[int]*rank // the file with the greatest date, by the index of its path
+}
+
+func (e *Emitter) findLastRead() lastRead {
+	last := lastRead{bySeries: map[series]*rank{}, byDate: map[int]*rank{}}
 	for _, f := range e.parts { // order: a maximum is taken
 		if f.planned == 0 || f.gone && !e.source.matches(f.name) {
 			continue
 		}
 		r := e.rankOf(f)
 		s := series{r.path, r.series}
-		if last[s] == nil || r.isLaterInSeries(last[s]) {
-			last[s] = r
+		if other := last.bySeries[s]; other == nil || r.isLaterInSeries(other) {
+			last.bySeries[s] = r
+		}
+		if other := last.byDate[r.path]; other == nil || r.date > other.date || r.date == other.date && r.text > other.text {
+			last.byDate[r.path] = r
 		}
 	}
 	return last
+}
+
+// after returns a file that has been read although it belongs after r, or nil.
+func (l lastRead) after(r *rank) *rank {
+	if read := l.bySeries[series{r.path, r.series}]; read != nil && r.isBefore(read) {
+		return read
+	}
+	read := l.byDate[r.path]
+	if read != nil && r.compareDates(&read.fileName) < 0 && !r.sharesSeriesAndDay(&read.fileName) {
+		return read
+	}
+	return nil
 }
 
 // needsModTime reports whether the name has a date or an age that only the modification time can confirm.
@@ -88,6 +108,12 @@ func (r *rank) isBefore(other *rank) bool {
 		return false
 	case r.compareDates(&other.fileName) != 0:
 		return r.date < other.date
+	case r.isPartOfJob():
+		return false
 	}
-	return !r.isPartOfJob() && countsUpTo(onlyDifference(uncompressed(r.text), uncompressed(other.text)))
+	a, b := onlyDifference(uncompressed(r.text), uncompressed(other.text))
+	if r.id != other.id { // even a short number in an id may be random
+		return isJustBelow(a, b)
+	}
+	return countsUpTo(a, b)
 }
