@@ -62,7 +62,7 @@ func (s *source) beganBefore(v *View, limit time.Time) bool {
 // staysIdleAtEnd reports whether a partition that findIdleAtEnd has noted shows no sign of a new record. Its source need
 // not have confirmed that yet, because the run has read up to its end offset.
 func (s *source) staysIdleAtEnd(found *Source, st *emitter.Status, ranges []batch.Range) bool {
-	if !s.idleAtEnd[st.Partition] || st.Err != nil || found.IsBlocked {
+	if !s.idleAtEnd[st.Partition] || st.Err != nil || st.Throttled != nil || found.IsBlocked {
 		return false
 	}
 	_, moves := rangeOf(ranges, st.Partition)

@@ -30,6 +30,7 @@ func TestAFurtherRunPassesAnEmptyPartitionAtThePromisedTime(t *testing.T) {
 		{"too early", time.Millisecond, emitter.Status{AtEnd: true}, Reading},
 		{"a record has arrived", 0, emitter.Status{End: 1, LogEnd: 1}, Reading},
 		{"an open transaction", 0, emitter.Status{LogEnd: 1}, Reading},
+		{"throttled", 0, emitter.Status{End: -1, Throttled: errors.New("over the quota")}, Reading},
 		{"unreadable", 0, emitter.Status{Err: errors.New("no leader")}, Reading},
 	} {
 		p := new(plan.Plan)
