@@ -84,6 +84,7 @@ func (e *Emitter) offerAdded(t *topic, mt *kmsg.MetadataResponseTopic) {
 		e.log.Info("partition appeared", "topic", t.name, "partition", mp.Partition)
 		p := newPartition(id, t, Earliest, e.log)
 		p.firstTimestamp = e.now().UnixMilli()
+		p.isAdded = true
 		e.addPartition(p)
 		p.mu.Lock()
 		p.state = offered

@@ -3,7 +3,6 @@ package kafka
 import (
 	"context"
 	"errors"
-	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -27,8 +26,8 @@ const (
 	// maxDelayFactor limits that delay to a multiple of the time between the first and the last beginning. A topic whose
 	// partitions have all begun at once has not grown, and is spared the cost of merging.
 	maxDelayFactor = 10
-	// maxCuts is how many batches of one merge may end early. Growth takes about one for each producer. Keys that are
-	// spread over the partitions at random would take one for every few records.
+	// maxCuts is how many batches of one merge may end early for a key that has moved before. Growth moves a key once.
+	// Keys that are spread over the partitions at random would take a batch for every few records.
 	maxCuts = 100
 )
 
@@ -37,7 +36,11 @@ type merger struct {
 	until int64 // the timestamp at which the merge ends
 	// mergeEndOffset has, for each partition that is known to reach until, the offset from which it needs no merging.
 	mergeEndOffset map[*partition]int64
-	cuts           int
+	// scanned keeps each partition's last scan, so that records that wait are not read again for every batch.
+	scanned map[*partition]scannedRange
+	// moved has the keys that have ended a range early, each with the timestamp of the record that had to wait.
+	moved map[uint64]int64
+	cuts  int // see maxCuts
 	// isWaiting says that records wait for those of a partition that has none to plan.
 	isWaiting atomic.Bool
 }
@@ -61,24 +64,26 @@ func (e *Emitter) Merge(ctx context.Context, ranges []batch.Range) (_ []batch.Ra
 	inputs, begins := e.mergeInputs(ranges)
 	if len(inputs) < 2 || !slices.ContainsFunc(inputs, m.needsMerging) {
 		m.isWaiting.Store(false)
+		clear(m.scanned)
 		return ranges, false, nil
 	}
-	scanned, cut, err := e.scanInputs(ctx, inputs, len(begins) > 1)
+	scanned, err := e.scanInputs(ctx, inputs)
 	if cause, ok := errors.AsType[*batch.Error](err); ok && cause.Kind == batch.Permanent {
 		return ranges, false, nil // the batch fails to read the same range, and reports that
 	}
 	if err != nil {
 		return nil, false, err
 	}
+	cut := m.knownUntil(inputs, scanned)
 	if isWaiting := cut == cutAll; m.isWaiting.Swap(isWaiting) != isWaiting {
 		e.wakeAll()
 	}
-	cut = e.cutAtMoves(scanned, begins, cut)
+	e.countCut(cutRanges(scanned, begins, cut, m.cuts < maxCuts))
 	var kept []batch.Range
 	for i, in := range inputs {
-		if end, found := scanned[i].firstAfter(cut); found {
-			in.End = end
-			in.LeaderEpoch = in.p.unplan(end)
+		if s := &scanned[i]; s.kept < len(s.records) {
+			in.End = s.records[s.kept].offset
+			in.LeaderEpoch = in.p.unplan(in.End)
 		}
 		if in.Start < in.End {
 			kept = append(kept, in.Range)
@@ -94,7 +99,7 @@ func (m *merger) needsMerging(in input) bool {
 }
 
 // mergeInputs returns the partitions in order, and the first timestamp of each topic. It begins a new merge if a
-// partition has appeared.
+// partition has appeared, or has received its first record.
 func (e *Emitter) mergeInputs(ranges []batch.Range) (inputs []input, begins map[string]int64) {
 	e.mu.RLock()
 	defer e.mu.RUnlock()
@@ -111,7 +116,10 @@ func (e *Emitter) mergeInputs(ranges []batch.Range) (inputs []input, begins map[
 		in.isUnreadable = p.trouble(now) != nil
 		in.hasMore = in.isUnreadable || !p.answered || end < 0 || in.End < end
 		inputs = append(inputs, in)
-		if p.firstTimestamp > 0 {
+		if in.Start < end {
+			p.awaitsFirstRecord = false
+		}
+		if p.firstTimestamp > 0 && !p.awaitsFirstRecord {
 			first = min(first, p.firstTimestamp)
 			last = max(last, p.firstTimestamp)
 		}
@@ -125,36 +133,31 @@ func (e *Emitter) mergeInputs(ranges []batch.Range) (inputs []input, begins map[
 	if until != m.until || m.mergeEndOffset == nil {
 		m.until = until
 		m.mergeEndOffset = map[*partition]int64{}
+		m.scanned = map[*partition]scannedRange{}
+		m.moved = map[uint64]int64{}
 		m.cuts = 0
 	}
 	return inputs, begins
 }
 
-// scanInputs reads the ranges, and returns one result for each input. All records before cut are in those ranges, or in
-// earlier batches.
-func (e *Emitter) scanInputs(ctx context.Context, inputs []input, hasSeveralTopics bool) (scanned []scannedRange, cut int64, _ error) {
+// scanInputs returns the records of each input's range, and notes the partitions that have reached the end of the merge.
+func (e *Emitter) scanInputs(ctx context.Context, inputs []input) (scanned []scannedRange, _ error) {
 	m := &e.merger
-	// If all readable partitions are past the merge, an earlier run has completed it, and an outage need not stop them.
-	isUnderWay := slices.ContainsFunc(inputs, func(in input) bool { return !in.isUnreadable && m.needsMerging(in) })
-	holdsOthers := func(in input) bool { return isUnderWay && in.hasMore && m.needsMerging(in) }
-	cut = noCut
-	if slices.ContainsFunc(inputs, func(in input) bool { return in.Start == in.End && holdsOthers(in) }) {
-		cut = cutAll
-	}
 	for _, in := range inputs {
-		s, err := e.scan(ctx, in, cut, hasSeveralTopics)
+		s, err := e.scan(ctx, in.Range, m.scanned[in.p])
 		if err != nil {
-			return nil, 0, err
+			return nil, err
 		}
+		m.scanned[in.p] = s
 		scanned = append(scanned, s)
-		if !in.hasMore && e.now().UnixMilli() > m.until {
+		// A single timestamp beyond the end of the merge may be an outlier, so both ends of the range must agree.
+		if min(s.firstTimestamp(), s.lastTimestamp()) > m.until {
+			e.noteMergeEnd(in.p, in.Start)
+		} else if !in.hasMore && e.now().UnixMilli() > m.until {
 			e.noteMergeEnd(in.p, in.End)
 		}
-		if holdsOthers(in) {
-			cut = min(cut, s.maxTimestamp)
-		}
 	}
-	return scanned, cut, nil
+	return scanned, nil
 }
 
 // noteMergeEnd records the first offset at which a partition is seen to be past the merge.
@@ -165,63 +168,68 @@ func (e *Emitter) noteMergeEnd(p *partition, offset int64) {
 	}
 }
 
-var errStopScan = errors.New("the rest of the range is not needed")
-
-// scan reads an input's range, up to the first record that has to wait because of the cut. Records without a key have no
-// order among the partitions of one topic.
-func (e *Emitter) scan(ctx context.Context, in input, cut int64, hasSeveralTopics bool) (scannedRange, error) {
-	s := scannedRange{topic: in.Topic, maxTimestamp: math.MinInt64}
-	if in.Start == in.End {
+// scan returns the records of a range. It reads only those that the previous scan of the partition lacks.
+func (e *Emitter) scan(ctx context.Context, r batch.Range, previous scannedRange) (scannedRange, error) {
+	s := scannedRange{Range: r}
+	unread := r
+	if previous.Start <= r.Start && r.Start < previous.End {
+		s.records = previous.records[previous.indexOf(r.Start):previous.indexOf(r.End)]
+		unread.Start = previous.End
+	}
+	if unread.Start >= unread.End {
 		return s, nil
 	}
-	endOfMerged := in.Start // the offset after the last record before the end of the merge
-	err := e.Read(ctx, in.Range, func(c *batch.Chunk) error {
+	err := e.Read(ctx, unread, func(c *batch.Chunk) error {
 		for i := range c.Records {
-			r := &c.Records[i]
-			s.maxTimestamp = max(s.maxTimestamp, r.Timestamp)
-			if s.maxTimestamp <= e.merger.until {
-				endOfMerged = r.Offset + 1
+			record := &c.Records[i]
+			k := keyed{offset: record.Offset, time: record.Timestamp}
+			if len(record.Key) > 0 {
+				k.key = xxhash.Sum64(record.Key)
 			}
-			switch {
-			case len(r.Key) > 0:
-				s.records = append(s.records, keyed{offset: r.Offset, time: s.maxTimestamp, key: xxhash.Sum64(r.Key)})
-			case hasSeveralTopics:
-				s.records = append(s.records, keyed{offset: r.Offset, time: s.maxTimestamp})
-			default:
-				continue
-			}
-			if s.maxTimestamp > cut {
-				return errStopScan
-			}
+			s.records = append(s.records, k)
 		}
 		return nil
 	})
-	if s.maxTimestamp > e.merger.until {
-		e.noteMergeEnd(in.p, endOfMerged)
-	}
-	if errors.Is(err, errStopScan) {
-		return s, nil
-	}
 	return s, err
 }
 
-// cutAtMoves lowers a cut so that the order of the ranges within the batch does no harm.
-func (e *Emitter) cutAtMoves(scanned []scannedRange, begins map[string]int64, cut int64) int64 {
-	m := &e.merger
-	cut = cutAtLaterTopics(scanned, begins, cut)
-	if m.cuts == maxCuts {
-		return cut
+// knownUntil returns the timestamp up to which the records of all partitions are in the scanned ranges, or in earlier
+// batches.
+func (m *merger) knownUntil(inputs []input, scanned []scannedRange) int64 {
+	// If all readable partitions are past the merge, an earlier run has completed it, and an outage need not stop them.
+	isUnderWay := false
+	for i, in := range inputs {
+		if s := &scanned[i]; !in.isUnreadable && m.needsMerging(in) && len(s.records) > 0 && s.firstTimestamp() <= m.until {
+			isUnderWay = true
+		}
 	}
-	lower := cutAtMovedKeys(scanned, cut)
-	if lower == cut {
-		return cut
+	cut := int64(noCut)
+	for i, in := range inputs {
+		if in.hasMore && m.needsMerging(in) && (isUnderWay || !in.isUnreadable) {
+			cut = min(cut, scanned[i].lastTimestamp())
+		}
+	}
+	return cut
+}
+
+// countCut counts a batch toward maxCuts if a record has to wait whose key has moved before.
+func (e *Emitter) countCut(waiting []keyed) {
+	m := &e.merger
+	hasMovedAgain := false
+	for _, r := range waiting {
+		if at, found := m.moved[r.key]; found && at != r.time { // the same record can wait for several batches
+			hasMovedAgain = true
+		}
+		m.moved[r.key] = r.time
+	}
+	if !hasMovedAgain {
+		return
 	}
 	m.cuts++
 	if m.cuts == maxCuts {
 		e.log.Warn("the same keys keep appearing in several partitions, so their records are not put in order within a batch",
 			"remedy", "if their order matters, make the producers choose the partition by the key")
 	}
-	return lower
 }
 
 // unplan takes back the planned offsets from end on. It returns the leader epoch of the last record before end.

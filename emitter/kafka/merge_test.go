@@ -3,6 +3,7 @@ package kafka
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -88,10 +89,11 @@ func (c *consumer) plan(limit int64) (ranges []batch.Range) {
 func (c *consumer) step(limit int64) {
 	c.t.Helper()
 	ranges := c.plan(limit)
+	deadline := time.After(patience)
 	for ; len(ranges) == 0; ranges = c.plan(limit) {
 		select {
 		case <-c.Ready():
-		case <-time.After(patience):
+		case <-deadline:
 			c.t.Fatalf("no batch after %d records; status %+v", c.records, c.Status())
 		}
 	}
@@ -152,7 +154,7 @@ func keysStayInOrderWhileATopicGrows(t *testing.T, c *cluster) {
 	for seed := range uint64(6) {
 		rng := rand.New(rand.NewPCG(2, seed))
 		as := []role{whole, planning}[seed%2]
-		limit := []int64{0, 40, 250}[seed/2]
+		limit := []int64{0, 20, 250}[seed/2]
 		reader := newConsumer()
 		reader.start(t, c.config("moving"), as)
 		for reader.records < len(records) {
@@ -165,7 +167,7 @@ func keysStayInOrderWhileATopicGrows(t *testing.T, c *cluster) {
 			reader.step(limit)
 		}
 		reader.readInOrder(len(records), limit)
-		if limit == 40 && reader.isMerged {
+		if limit == 20 && reader.isMerged {
 			t.Error("the partitions are still merged long after the last one has begun")
 		}
 		reader.close()
@@ -174,11 +176,118 @@ func keysStayInOrderWhileATopicGrows(t *testing.T, c *cluster) {
 
 func TestKeysMoveBetweenOldPartitionsWhileTheNewOneIsEmpty(t *testing.T) {
 	t.Parallel()
-	c := fakeCluster(t, kfake.SeedTopics(3, "t"))
-	c.send(c.cl, keyedAt("t", 0, 1, 0), keyedAt("t", 1, 2, 0), keyedAt("t", 1, 3, 5000), keyedAt("t", 0, 3, 5001))
+	for name, isStopped := range map[string]bool{"during a run": false, "between runs": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := fakeCluster(t, kfake.SeedTopics(2, "t"))
+			c.send(c.cl, keyedAt("t", 0, 1, 0), keyedAt("t", 1, 2, 0))
+			reader := newConsumer()
+			reader.start(t, c.config("t"), whole)
+			reader.readInOrder(2, 1)
+			if isStopped {
+				reader.close()
+			}
+			c.grow("t", 3)
+			c.connect() // the former producer would repeat its sequence numbers
+			c.send(c.cl, keyedAt("t", 1, 3, 5000), keyedAt("t", 0, 3, 5001))
+			if isStopped {
+				reader.start(t, c.config("t"), whole)
+			}
+			reader.eventually("both records", func() bool { return reader.status(part("t", 1)).End == 2 })
+			reader.readInOrder(4, 1)
+		})
+	}
+}
+
+func TestAnEmptyPartitionStartsNoMerge(t *testing.T) {
+	t.Parallel()
+	c, _ := three(t, "t")
+	for second := range 20 {
+		c.send(c.cl, keyedAt("t", second%2, second%2, second))
+	}
+	reader := newConsumer()
+	for _, records := range []int{16, 20} { // the first run, and a further one
+		reader.start(t, c.config("t"), whole)
+		reader.readInOrder(records, 1)
+		if reader.isMerged {
+			t.Errorf("the partitions are still merged after %d records", reader.records)
+		}
+	}
+
+	reader.close()
+	c.breakBroker(1)
+	now := keyedAt("t", 0, 0, 0)
+	now.Timestamp = time.Now()
+	c.send(c.cl, now)
+	reader.start(t, c.config("t"), whole)
+	reader.readInOrder(21, 0)
+}
+
+func TestTheFirstRecordOfAnEmptyPartitionStartsAMerge(t *testing.T) {
+	t.Parallel()
+	c := fakeCluster(t, kfake.SeedTopics(2, "t"))
+	for key := range 20 {
+		c.send(c.cl, keyedAt("t", 0, key, key))
+	}
 	reader := newConsumer()
 	reader.start(t, c.config("t"), whole)
-	reader.readInOrder(4, 1)
+	reader.readInOrder(5, 1)
+	c.send(c.cl, keyedAt("t", 1, 19, 100))
+	reader.eventually("the record", func() bool { return reader.status(part("t", 1)).End == 1 })
+	reader.readInOrder(21, 1)
+}
+
+func TestOneTimestampOutOfOrderDoesNotReverseAMerge(t *testing.T) {
+	t.Parallel()
+	const hour = 3600
+	for name, test := range map[string]struct {
+		from, to int // the keys move between these partitions
+		in, at   int // the partition and the time of the outlier
+	}{
+		"a later one before the old records":   {from: 0, to: 1, in: 0, at: 9 * hour},
+		"the same, toward a lower partition":   {from: 1, to: 0, in: 1, at: 9 * hour},
+		"an earlier one after the new records": {from: 0, to: 1, in: 1, at: -9 * hour},
+		"that too toward a lower partition":    {from: 1, to: 0, in: 0, at: -9 * hour},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := fakeCluster(t, kfake.SeedTopics(2, "t"))
+			records := []*kgo.Record{keyedAt("t", test.from, 100, 0)}
+			for key := range 20 {
+				records = append(records, keyedAt("t", test.from, key, hour+key), keyedAt("t", test.to, key, 2*hour+key))
+			}
+			index := len(records)
+			if test.in == test.from {
+				index = 1
+			}
+			records = slices.Insert(records, index, keyedAt("t", test.in, 101, test.at))
+			c.send(c.cl, records...)
+			for _, limit := range []int64{0, 5} {
+				reader := newConsumer()
+				reader.start(t, c.config("t"), whole)
+				reader.readInOrder(len(records), limit)
+			}
+		})
+	}
+}
+
+func TestManyKeysMoveOneAfterAnother(t *testing.T) {
+	t.Parallel()
+	for name, directions := range map[string]int{"in one direction": 1, "in both directions": 2} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := fakeCluster(t, kfake.SeedTopics(3, "t"))
+			records := []*kgo.Record{keyedAt("t", 2, -1, 1000)} // the youngest partition
+			for key := range 3 * maxCuts {
+				to := key % directions
+				records = append(records, keyedAt("t", 1-to, key, 2*key), keyedAt("t", to, key, 2*key+1))
+			}
+			c.send(c.cl, records...)
+			reader := newConsumer()
+			reader.start(t, c.config("t"), whole)
+			reader.readInOrder(len(records), 0)
+		})
+	}
 }
 
 func TestKeysMoveAfterTheirFirstRecordsHaveExpired(t *testing.T) {
@@ -231,8 +340,8 @@ func TestALaterTopicFollowsAnExportWithOtherKeys(t *testing.T) {
 
 func TestKeysInRandomPartitionsCutFewBatches(t *testing.T) {
 	t.Parallel()
-	c := fakeCluster(t, kfake.SeedTopics(3, "t")) // the empty partition keeps the merge going
-	var records []*kgo.Record
+	c := fakeCluster(t, kfake.SeedTopics(3, "t"))
+	records := []*kgo.Record{keyedAt("t", 2, 1, 2000)} // the youngest partition keeps the merge going
 	for second := range 2000 {
 		records = append(records, keyedAt("t", second%2, 0, second))
 	}

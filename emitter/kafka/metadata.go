@@ -209,6 +209,7 @@ func (e *Emitter) updatePartitions(t *topic, mt *kmsg.MetadataResponseTopic, now
 			}
 			p = newPartition(id, t, start, e.log)
 			p.firstTimestamp = now.UnixMilli()
+			p.isAdded = e.opened || !e.first
 			e.addPartition(p)
 			if e.opened {
 				e.log.Info("partition appeared", "topic", t.name, "partition", mp.Partition)

@@ -38,6 +38,10 @@ type partition struct {
 	// the leader has said that, it is the time of its discovery, or 0 if it has a saved position.
 	firstTimestamp int64
 	hasListedFirst bool
+	// isAdded says that this run has discovered it, and that it did not exist at the source's first start.
+	isAdded bool
+	// awaitsFirstRecord says that it is empty and not added, so that it is no sign that its topic has grown.
+	awaitsFirstRecord bool
 
 	leader      int32 // broker id, -1 while there is none
 	leaderEpoch int32

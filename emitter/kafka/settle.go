@@ -26,6 +26,7 @@ type unsettled struct {
 	end                    int64 // the end under the source's isolation
 	atTime                 int64 // the first offset of the start's timestamp, -1 if none
 	firstTimestamp         int64 // see partition
+	isEmpty                bool
 	epochEnd               epochEnd
 	needsFirst             bool
 	needsEnd, needsAtTime  bool
@@ -130,7 +131,8 @@ func (e *Emitter) ask(ctx context.Context, leader int32, us []*unsettled) {
 		func(u *unsettled) bool { return u.needsAtTime }, func(u *unsettled, a answer) { u.atTime = a.offset })
 	offsets(ReadUncommitted, fixed(0), func(u *unsettled) bool { return u.needsFirst }, func(u *unsettled, a answer) {
 		u.firstTimestamp = e.now().UnixMilli()
-		if a.offset >= 0 {
+		u.isEmpty = a.offset < 0
+		if !u.isEmpty {
 			u.firstTimestamp = min(a.time, u.firstTimestamp)
 		}
 	})
@@ -222,6 +224,7 @@ func (u *unsettled) apply() (batch.Position, bool) {
 	if u.needsFirst {
 		p.firstTimestamp = u.firstTimestamp
 		p.hasListedFirst = true
+		p.awaitsFirstRecord = u.isEmpty && !p.isAdded
 	}
 	if p.state == admitted {
 		if u.state == admitted && p.leaderEpoch == u.leaderEpoch {
