@@ -127,11 +127,12 @@ func TestABadListFailsAfterAnEarlierBatchHasFoundAMatch(t *testing.T) {
 		"SELECT ref, id FROM p LEFT JOIN LATERAL (SELECT id FROM o WHERE PAID AND HAS) l ON true",
 		"SELECT ref, sku FROM p WHERE NOT EXISTS (SELECT FROM o WHERE PAID AND (doc->>0)::int + jsonb_array_length(doc) > sku)",
 	} {
-		r.Put("o2.jsonl", "")
+		const holdsWatermark = `{"id":7,"doc":[7],"at":"2026-01-01T00:00:00Z"}` + "\n"
+		r.Put("o2.jsonl", holdsWatermark)
 		r.startOver("", query, "")
 		r.Put("p1.jsonl", `{"ref":1,"sku":1,"at":"2026-01-01T00:10:00Z"}`+"\n")
 		r.Run(0)
-		r.Put("o2.jsonl", `{"id":1,"doc":5,"at":"2026-01-01T00:05:00Z"}`+"\n")
+		r.Put("o2.jsonl", holdsWatermark+`{"id":1,"doc":5,"at":"2026-01-01T00:05:00Z"}`+"\n")
 		r.HaltsWith(batch.CodeBadRecord)
 	}
 }
