@@ -259,6 +259,7 @@ func (f *filling) finish(ctx context.Context) error {
 	if err := f.markHistories(ctx); err != nil {
 		return err
 	}
+	f.clearCutoffs()
 	f.edits.Cutoffs = f.cutoffs
 	f.edits.Now = f.now
 	f.edits.Digests = !f.o.Reloading

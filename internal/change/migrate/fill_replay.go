@@ -53,6 +53,7 @@ func (f *filling) newReplay(ctx context.Context) (*pebblestate.DB, step, error) 
 	o := replay.Options{Store: f.db, Procs: f.env.Procs}
 	stop := sync.OnceFunc(f.o.Progress.Watch(&o))
 	f.closers = append(f.closers, closerFunc(stop))
+	late := countLateRows(&o)
 	limited, e := *f.Plan, &f.edits
 	limited.Memory = f.env.Memory.Limit
 	// The ledger can have batches on which another view has run away.
@@ -98,6 +99,7 @@ func (f *filling) newReplay(ctx context.Context) (*pebblestate.DB, step, error) 
 		if err := f.r.CheckDeletedKeys(deletions); err != nil {
 			return err
 		}
+		f.warnOfLateRows(late.Load())
 		f.markGaps(&scope, lost.gaps)
 		if err := f.markUnreproduced(ctx, &scope); err != nil {
 			return err
