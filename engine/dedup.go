@@ -111,6 +111,7 @@ func deduplicate[K comparable, T any](s Stream[T], o *operator, last bool, key f
 	o.p.noteSent(o.e, reflect.TypeFor[T]())
 	o.p.orderOf(o.e).Needs = roworder.KeyOrder
 	o.e.KeyColumns = keys.Columns()
+	exchange := o.e // Dedup adds a second one
 	attachExchange(s, o.index, func(b *builder) push[T] {
 		carrier := &carrier[T]{wire: wire, keepsTimestamps: !last}
 		send := (*rec).send
@@ -127,10 +128,6 @@ func deduplicate[K comparable, T any](s Stream[T], o *operator, last bool, key f
 			}
 		})
 		return func(rc *rec, v T) {
-			if clock.Passed(rc.time) && rc.canBeLate() {
-				rc.rejectLate(o.name, clock, clock.ForgottenCause(rc.time))
-				return
-			}
 			delta = delta[:0]
 			if isStamped {
 				delta = stamps.AppendHead(delta, rc.stampOrigin(), rc.timestamp(), stamps.Sets)
@@ -148,6 +145,10 @@ func deduplicate[K comparable, T any](s Stream[T], o *operator, last bool, key f
 				return err
 			})
 			if !encoded {
+				return
+			}
+			if clock.Passed(rc.time) && rc.canBeLate() && !exchange.NullKeys.Passes(keyBuf) {
+				rc.rejectLate(o.name, clock, clock.ForgottenCause(rc.time))
 				return
 			}
 			rc.tc.Keys.Row(o.index, keyBuf)

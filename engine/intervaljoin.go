@@ -2,6 +2,7 @@ package engine
 
 import (
 	"cmp"
+	"encoding/binary"
 	"fmt"
 	"math"
 	"reflect"
@@ -184,7 +185,7 @@ func joinInTime[K comparable, A, B, R any](
 		return out
 	}
 	p.timed[join.InstallInterval(e, join.IntervalSchema("", keys.Columns(), nil), j.op)] = out.sources
-	out.trail.lateRows.finalBy = "the " + j.kind
+	out.trail.lateRows.rejecter = "the " + j.kind
 	if j.op.IsInner() {
 		out.trail.lateRows = lagRule(e.OwnState())
 	}
@@ -223,13 +224,40 @@ func joinInTime[K comparable, A, B, R any](
 		}
 		left, errLeft := decodeSide(wireA, joined.Has[0], joined.Rows[0])
 		right, errRight := decodeSide(wireB, joined.Has[1], joined.Rows[1])
+		from, errOrigin := decodeOrigin(joined.Behind)
 		var r R
-		if err = cmp.Or(errLeft, errRight); err == nil && t.call(func() { r = j.f(left, right) }) {
-			emitTimed(&t.rowsTask, r, joined.Time, joined.CanBeLate)
+		if err = cmp.Or(errLeft, errRight, errOrigin); err == nil && t.call(func() { r = j.f(left, right) }) {
+			t.rc.from = from
+			emitTimed(&t.rowsTask, r, joined.Time, joined.Behind != nil)
+			t.rc.from = nil
 		}
 		return err
 	})
 	return out
+}
+
+// encodeOrigin returns the location of the current value's record. It is empty, but not nil, if there is no single one.
+func encodeOrigin(rc *rec) []byte {
+	switch {
+	case rc.r != nil:
+		return binary.AppendVarint(appendPartition(nil, rc.tc.Partition), rc.offset)
+	case rc.from != nil && rc.from.record:
+		return binary.AppendVarint(appendPartition(nil, rc.from.part), rc.from.offset)
+	}
+	return []byte{}
+}
+
+// decodeOrigin is the inverse of encodeOrigin. It returns nil for an empty location.
+func decodeOrigin(b []byte) (from *origin, err error) {
+	if len(b) == 0 {
+		return nil, nil
+	}
+	from = &origin{record: true}
+	if b, err = readPartition(b, &from.part); err != nil {
+		return nil, err
+	}
+	from.offset, _, err = signed(b)
+	return from, err
 }
 
 func sourceIDs(sources []*sourceDef) (ids []string) {
@@ -278,7 +306,11 @@ func sendTimed[T any](
 				return
 			}
 			rc.tc.Keys.Row(index, keyBuf)
-			delta = join.AppendDelta(delta[:0], side, rc.time, mark.Passed(rc.time) && rc.canBeLate(), wireBuf)
+			var behind []byte
+			if mark.Passed(rc.time) && rc.canBeLate() {
+				behind = encodeOrigin(rc)
+			}
+			delta = join.AppendDelta(delta[:0], side, rc.time, behind, wireBuf)
 			if err := rc.tc.Out[index].Add(keyBuf, delta); err != nil {
 				rc.fail(tooLarge(step, err))
 			}

@@ -87,7 +87,7 @@ func Over[R any, K comparable, T any](
 
 	out := outputOf[Framed[T, R]](o)
 	out.timed = true
-	out.trail.lateRows.finalBy = "Over " + o.name
+	out.trail.lateRows.rejecter = "Over " + o.name
 	stageOf(o.e, out, func(t *operatorTask, key, b []byte) error {
 		f, err := over.ReadFramed(b)
 		if err != nil {

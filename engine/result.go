@@ -172,7 +172,7 @@ func results[R any, K comparable](s *State[K], what string, kind plan.Emit) Stre
 	out.trail.state = s.name
 	out.trail.passesAll = true
 	if s.windows.ByEventTime() {
-		out.trail.lateRows.finalBy = "the window of state " + s.name
+		out.trail.lateRows.rejecter = "the window of state " + s.name
 	}
 	if kind != plan.EmitCloses {
 		out.trail.updatesOf = s.name

@@ -119,7 +119,7 @@ func (d *updaterDef) declare() (*tableDef, *flow) {
 	results.timed = o.timed && !d.handles(plan.ClockBatch)
 	results.trail.state = name
 	if d.order == timeOrder || g.windows.settings().ByEventTime() {
-		results.trail.lateRows.finalBy = label
+		results.trail.lateRows.rejecter = label
 	}
 	table.moving = o.e.Rows()
 	table.rows = &stateRows{

@@ -111,14 +111,14 @@ func (s *stateRows) holdEarly(from outlet) {
 type lateRowsRule struct {
 	// allow makes the operator take the values that are up to that much behind the watermark.
 	allow func(time.Duration)
-	// finalBy names an operator that rejects late values, because it cannot take back its results.
-	finalBy string
+	// rejecter names an operator that rejects late values, because it cannot take back its results.
+	rejecter string
 	// table is the input that the operator only looks up.
 	table *trail
 }
 
 // allowLateness lets late values pass all operators up to the end of a trail. If one cannot, it returns its name.
-func (t *trail) allowLateness(d time.Duration, seen map[*trail]bool) (finalBy string) {
+func (t *trail) allowLateness(d time.Duration, seen map[*trail]bool) (rejecter string) {
 	if seen[t] {
 		return ""
 	}
@@ -126,13 +126,13 @@ func (t *trail) allowLateness(d time.Duration, seen map[*trail]bool) (finalBy st
 	if t.lateRows.allow != nil {
 		t.lateRows.allow(d)
 	}
-	finalBy = t.lateRows.finalBy
+	rejecter = t.lateRows.rejecter
 	for _, from := range t.from {
 		if from != t.lateRows.table {
-			finalBy = cmp.Or(finalBy, from.allowLateness(d, seen))
+			rejecter = cmp.Or(rejecter, from.allowLateness(d, seen))
 		}
 	}
-	return finalBy
+	return rejecter
 }
 
 // allowLateness prepares the operators on a trail for the allowed lateness of the windows at its end.
@@ -140,9 +140,9 @@ func (p *Pipeline) allowLateness(t *trail, w *plan.Windows) {
 	if !w.HasLateness() {
 		return
 	}
-	if finalBy := t.allowLateness(w.AllowedLateness, map[*trail]bool{}); finalBy != "" {
+	if rejecter := t.allowLateness(w.AllowedLateness, map[*trail]bool{}); rejecter != "" {
 		p.errorf("AllowedLateness would correct nothing: %s rejects late values, because it cannot take back its results; "+
-			"remove the option, and raise the lateness in EventTime instead, which delays the results by that long", finalBy)
+			"remove the option, and raise the lateness in EventTime instead, which delays the results by that long", rejecter)
 	}
 }
 

@@ -18,7 +18,7 @@ type AsOf struct {
 	Readers []int
 	// Keep is the table's history or the lookup's retention. If it is 0, the state has no cutoff.
 	Keep time.Duration
-	// AllowedLateness is the longest of the windows after the lookups in a table. It is added to Keep.
+	// AllowedLateness is the longest allowed lateness of any window after a lookup in the table. It is added to Keep.
 	AllowedLateness time.Duration
 	// Step is the label of the rows that a lookup rejects. It is empty for a table.
 	Step string
@@ -68,9 +68,9 @@ func (c Cutoffs) Next(state string, a *AsOf, marks []int64) int64 {
 	return max(c.Of(state, a, marks), int64(Watermark(next).Less(a.AllowedLateness)))
 }
 
-// Lagging returns the clock of a state with State.Lags, given its watermark. Without a stored cutoff, the operator has so
+// LaggedClock returns the clock of a state with State.Lags, given its watermark. Without a stored cutoff, the operator has so
 // far forgotten its rows by the watermark itself.
-func (c Cutoffs) Lagging(state string, mark Watermark, lag time.Duration) Watermark {
+func (c Cutoffs) LaggedClock(state string, mark Watermark, lag time.Duration) Watermark {
 	if cutoff, stored := c[state]; stored {
 		return max(Watermark(cutoff), mark.Less(lag))
 	}
@@ -83,7 +83,7 @@ func (c Cutoffs) Clock(st *State, marks []int64) Watermark {
 	if !st.Lags {
 		return mark
 	}
-	return c.Lagging(st.Schema.Name, mark, st.Lag)
+	return c.LaggedClock(st.Schema.Name, mark, st.Lag)
 }
 
 // keptFrom returns the time that is Keep before the lowest watermark of the sources.

@@ -76,7 +76,7 @@ func (w Watermark) PassedCause(at int64) string {
 
 // ForgottenCause is the cause of a row that is late for a deduplication whose clock is w.
 func (w Watermark) ForgottenCause(at int64) string {
-	return fmt.Sprintf("it may be a duplicate: its event time is %s, and the keys that expired by %s have been forgotten",
+	return fmt.Sprintf("its event time is %s, and records before %s can no longer be checked for duplicates",
 		TimeText(at), TimeText(int64(w)))
 }
 

@@ -67,9 +67,9 @@ func startOf(n Node) Node {
 	return n
 }
 
-// FinalBefore returns an operator on the way to a node that cannot pass late rows on, because it would have to take back a
+// RejecterBefore returns an operator on the way to a node that cannot pass late rows on, because it would have to take back a
 // result. It returns nil if there is none.
-func FinalBefore(n Node) Operator {
+func RejecterBefore(n Node) Operator {
 	op, ok := startOf(n).(Operator)
 	if !ok {
 		return nil
@@ -94,7 +94,7 @@ func FinalBefore(n Node) Operator {
 		return nil
 	}
 	for _, in := range op.Base().Inputs {
-		if final := FinalBefore(in.From); final != nil {
+		if final := RejecterBefore(in.From); final != nil {
 			return final
 		}
 	}

@@ -8,19 +8,19 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// noteLatenessAhead sets Operator.LatenessAhead.
-func (g *Graph) noteLatenessAhead() {
+// noteDownstreamLateness sets Operator.DownstreamLateness.
+func (g *Graph) noteDownstreamLateness() {
 	for _, x := range slices.Backward(g.Operators) {
-		allowed := x.LatenessAhead
+		allowed := x.DownstreamLateness
 		if a, ok := x.Node.(*rel.Aggregate); ok && a.Windows.ByEventTime() {
 			allowed = a.Windows.AllowedLateness
 		}
 		if x.Late != nil {
-			allowed = max(allowed, x.Late.LatenessAhead)
+			allowed = max(allowed, x.Late.DownstreamLateness)
 		}
 		for _, feeder := range x.Feeders {
 			if before := feeder.After; before != nil {
-				before.LatenessAhead = max(before.LatenessAhead, allowed)
+				before.DownstreamLateness = max(before.DownstreamLateness, allowed)
 			}
 		}
 	}
@@ -31,11 +31,11 @@ func (x *Operator) Lag() time.Duration {
 	switch op := x.Node.(type) {
 	case *rel.Dedup:
 		if !op.Last && op.State.TTL.ByEventTime() {
-			return plan.AddDurations(op.State.TTL.After, x.LatenessAhead)
+			return plan.AddDurations(op.State.TTL.After, x.DownstreamLateness)
 		}
 	case *rel.Join:
 		if op.IsInnerInterval() {
-			return x.LatenessAhead
+			return x.DownstreamLateness
 		}
 	default:
 	}

@@ -87,8 +87,8 @@ type Operator struct {
 	// TimeSources are the indices of the sources whose watermarks close its windows, expire its rows and make rows late.
 	// For a lookup as of a time they are those of the table, and AllTimeSources adds those of the rows.
 	TimeSources, AllTimeSources []int
-	// LatenessAhead is the longest allowed lateness of the first windows that its results reach.
-	LatenessAhead time.Duration
+	// DownstreamLateness is the longest allowed lateness of the first windows that its results reach.
+	DownstreamLateness time.Duration
 
 	// Retracted is true if it receives retractions. It has a Retractor unless they are recomputed: see Recomputes.
 	Retracted bool
@@ -289,7 +289,7 @@ func (c *cutter) cut(f *rel.Flow) *Graph {
 		}
 	}
 	g.failureSlot = slot
-	g.noteLatenessAhead()
+	g.noteDownstreamLateness()
 	g.trackFailures(&c.Deriver)
 	return g
 }

@@ -174,8 +174,8 @@ func (o *sessions) apply() error {
 				return r.Err()
 			}
 			var err error
-			isInClosed := at < closedUntil || o.timings.Closes(opstate.Plus(at, o.gap))
-			switch late := head.Lateness != Applied && at < firstOpen && isInClosed; {
+			isTooOld := at < closedUntil || o.timings.Closes(opstate.Plus(at, o.gap))
+			switch late := head.Lateness != Applied && at < firstOpen && isTooOld; {
 			case late && retracting:
 				err = o.turnAway(head, change, at, fields)
 			case late || retracting != change.Retracts():

@@ -84,7 +84,7 @@ type joinRow struct {
 	side int
 	met  bool // it has a match; noted only for sides whose unmatched rows are emitted
 
-	isBehind  bool   // it has arrived in this batch, behind the watermark
+	behind    []byte // as in AppendDelta; only for a row of this batch
 	inSegment bool   // it is or will be stored in a segment, not under its key
 	storedMet bool   // the value of met that is stored in the map
 	stored    []byte // its key in the map of its side; nil if it is in none
@@ -147,20 +147,21 @@ func sortRows(rows []joinRow) {
 	}
 }
 
-// The flags that mark a delta as behind the watermark, and a Match as having such a row.
+// The flags of a delta and of a Match that have the origin of a row behind the watermark.
 const (
 	deltaIsBehind = 1 << 1
 	matchIsBehind = 1 << 2
 )
 
-// AppendDelta appends a row of a side, 0 or 1, as Interval takes it.
-func AppendDelta(dst []byte, side int, time int64, isBehind bool, wire []byte) []byte {
-	flags := byte(side)
-	if isBehind {
-		flags |= deltaIsBehind
+// AppendDelta appends a row of a side, 0 or 1, as Interval takes it. behind is nil unless the row is behind the watermark. It
+// then locates the row's record, in a form of the sender's choice.
+func AppendDelta(dst []byte, side int, time int64, behind, wire []byte) []byte {
+	if behind == nil {
+		dst = append(dst, byte(side))
+	} else {
+		dst = enc.AppendBytes(append(dst, byte(side)|deltaIsBehind), behind)
 	}
-	dst = binary.AppendVarint(append(dst, flags), time)
-	return append(dst, wire...)
+	return append(binary.AppendVarint(dst, time), wire...)
 }
 
 // Match is what an Interval emits: a row of each side, or one unmatched row. Time is the later time of a pair or, for an
@@ -169,13 +170,13 @@ type Match struct {
 	Has  [2]bool
 	Rows [2][]byte
 	Time int64
-	// CanBeLate says that one of the rows has arrived behind the watermark.
-	CanBeLate bool
+	// Behind is that of AppendDelta for one of the rows. If it is nil, the result cannot be late.
+	Behind []byte
 }
 
 func (j *Match) append(dst []byte) []byte {
 	var flags byte
-	if j.CanBeLate {
+	if j.Behind != nil {
 		flags = matchIsBehind
 	}
 	for side, has := range j.Has {
@@ -184,6 +185,9 @@ func (j *Match) append(dst []byte) []byte {
 		}
 	}
 	dst = binary.AppendVarint(append(dst, flags), j.Time)
+	if j.Behind != nil {
+		dst = enc.AppendBytes(dst, j.Behind)
+	}
 	dst = enc.AppendBytes(dst, j.Rows[0])
 	return append(dst, j.Rows[1]...)
 }
@@ -192,8 +196,10 @@ func (j *Match) append(dst []byte) []byte {
 func ReadMatch(b []byte) (j Match, err error) {
 	r := enc.NewReader(b)
 	flags := r.Byte()
-	j.CanBeLate = flags&matchIsBehind != 0
 	j.Time = r.Varint()
+	if flags&matchIsBehind != 0 {
+		j.Behind = r.Bytes()
+	}
 	j.Rows[0] = r.Bytes()
 	j.Rows[1] = r.Rest()
 	for side := range j.Has {
@@ -216,12 +222,17 @@ func (o *Interval) key(c *plan.KeyContext, key, old []byte, deltas [][]byte) ([]
 	o.fresh = slices.Grow(o.fresh[:0], len(deltas))[:len(deltas)]
 	for i, b := range deltas {
 		r := enc.NewReader(b)
-		flags, time := r.Byte(), r.Varint()
+		flags := r.Byte()
+		var behind []byte
+		if flags&deltaIsBehind != 0 {
+			behind = r.Bytes()
+		}
+		time := r.Varint()
 		side := int(flags &^ deltaIsBehind)
 		if r.Err() != nil || side > 1 {
 			return nil, false, enc.ErrMalformed
 		}
-		o.fresh[i] = joinRow{side: side, time: time, wire: r.Rest(), isBehind: flags&deltaIsBehind != 0}
+		o.fresh[i] = joinRow{side: side, time: time, wire: r.Rest(), behind: behind}
 	}
 	o.matchless = len(o.fresh) > 0 && o.nullKeys.MatchesNothing(key)
 	if o.matchless { // only the rows that will be emitted alone have to wait
@@ -322,7 +333,10 @@ func (o *Interval) match(c *plan.KeyContext) error {
 // pair brings together two rows whose times match.
 func (o *Interval) pair(c *plan.KeyContext, r, s *joinRow) error {
 	c.Meter.Examine(1)
-	j := Match{Has: [2]bool{true, true}, Time: max(r.time, s.time), CanBeLate: r.isBehind || s.isBehind}
+	j := Match{Has: [2]bool{true, true}, Time: max(r.time, s.time), Behind: r.behind}
+	if j.Behind == nil {
+		j.Behind = s.behind
+	}
 	j.Rows[r.side], j.Rows[s.side] = r.wire, s.wire
 	if o.condition != nil {
 		if ok, err := o.condition(c, j.Rows[0], j.Rows[1], 1); !ok {
@@ -338,7 +352,7 @@ func (o *Interval) pair(c *plan.KeyContext, r, s *joinRow) error {
 }
 
 func (o *Interval) send(c *plan.KeyContext, j *Match) error {
-	if c.Pairs.Emit != nil && !j.CanBeLate {
+	if c.Pairs.Emit != nil && j.Behind == nil {
 		return c.Pairs.Emit(j.Rows[0], j.Rows[1], j.Time)
 	}
 	o.row = j.append(o.row[:0])

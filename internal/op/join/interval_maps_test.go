@@ -31,7 +31,7 @@ func TestJoinInMapsGivesTheSameResults(t *testing.T) {
 			next := func(now int64) (deltas [][]byte) {
 				for range rng.IntN(60) {
 					row := fmt.Append(nil, rng.IntN(3), padding)
-					deltas = append(deltas, AppendDelta(nil, rng.IntN(12)/11, now+rng.Int64N(1000), false, row))
+					deltas = append(deltas, AppendDelta(nil, rng.IntN(12)/11, now+rng.Int64N(1000), nil, row))
 				}
 				return deltas
 			}
@@ -50,10 +50,10 @@ func TestJoinInMapsGivesTheSameResults(t *testing.T) {
 func TestAHotKeyMovesBytesInProportionToItsRows(t *testing.T) {
 	row := bytes.Repeat([]byte("x"), 100)
 	optest.CheckProportional(t, &Interval{Within: 1e9, Pairs: true}, func(at int64) []byte {
-		return AppendDelta(nil, 0, at, false, row)
+		return AppendDelta(nil, 0, at, nil, row)
 	})
 	optest.CheckProportional(t, &Interval{Within: 1e9, Alone: [2]bool{true}}, func(at int64) []byte {
-		return AppendDelta(nil, int(at/2%2), at, false, row)
+		return AppendDelta(nil, int(at/2%2), at, nil, row)
 	})
 }
 
@@ -71,9 +71,9 @@ func TestPairsFromMapsOutliveTheirKey(t *testing.T) {
 		for at := range int64(rows) {
 			row := fmt.Append(nil, strings.Repeat(name, 2*maxJoinValue/rows), at)
 			want = append(want, row)
-			key.Run(0, [][]byte{AppendDelta(nil, 0, at, false, row)})
+			key.Run(0, [][]byte{AppendDelta(nil, 0, at, nil, row)})
 		}
-		key.Run(0, [][]byte{AppendDelta(nil, 1, rows, false, []byte("right"))})
+		key.Run(0, [][]byte{AppendDelta(nil, 1, rows, nil, []byte("right"))})
 	}
 	if len(got) != len(want) {
 		t.Fatalf("got %d pairs, want %d", len(got), len(want))

@@ -110,7 +110,7 @@ func TestJoinAgainstModel(t *testing.T) {
 				r := row{side: rapid.IntRange(0, 1).Draw(t, "side"), text: fmt.Sprintf("%d.%d", n, i)}
 				r.time = rapid.Int64Range(max(now, 0), max(now, 0)+10).Draw(t, "time")
 				rows = append(rows, r)
-				deltas = append(deltas, AppendDelta(nil, r.side, r.time, false, []byte(r.text)))
+				deltas = append(deltas, AppendDelta(nil, r.side, r.time, nil, []byte(r.text)))
 			}
 			w.run(now, deltas...)
 			var got []string
@@ -152,7 +152,7 @@ func TestJoinForgetsWhatItDoesNotNeed(t *testing.T) {
 	op := Interval{Within: 5, Alone: [2]bool{true, false}}
 	c := &plan.KeyContext{Index: new(index.Index), Batch: &batch.Batch{}, Now: 0, Emit: func([]byte) error { return nil }}
 	val, keep, err := op.Key(c, nil, nil, [][]byte{
-		AppendDelta(nil, 0, 10, false, []byte("met")), AppendDelta(nil, 1, 12, false, nil), AppendDelta(nil, 1, 12, false, nil), AppendDelta(nil, 0, 30, false, []byte("waits")),
+		AppendDelta(nil, 0, 10, nil, []byte("met")), AppendDelta(nil, 1, 12, nil, nil), AppendDelta(nil, 1, 12, nil, nil), AppendDelta(nil, 0, 30, nil, []byte("waits")),
 	})
 	if err != nil || !keep {
 		t.Fatal(keep, err)
@@ -166,9 +166,9 @@ func TestJoinForgetsWhatItDoesNotNeed(t *testing.T) {
 }
 
 func TestAConditionThatCanFailSeesTheSamePairsInAnyBatches(t *testing.T) {
-	left := AppendDelta(nil, 0, 10, false, []byte("left"))
-	first := AppendDelta(nil, 1, 11, false, []byte("first"))
-	second := AppendDelta(nil, 1, 12, false, []byte("second"))
+	left := AppendDelta(nil, 0, 10, nil, []byte("left"))
+	first := AppendDelta(nil, 1, 11, nil, []byte("first"))
+	second := AppendDelta(nil, 1, 12, nil, []byte("second"))
 	for name, c := range map[string]struct {
 		batches [][][]byte
 		safe    bool
@@ -202,7 +202,7 @@ func TestAConditionThatCanFailSeesTheSamePairsInAnyBatches(t *testing.T) {
 func TestJoinOfDamagedRows(t *testing.T) {
 	op := Interval{Within: 5, Pairs: true}
 	c := &plan.KeyContext{Index: new(index.Index), Batch: &batch.Batch{}, Emit: func([]byte) error { return nil }}
-	val, _, err := op.Key(c, nil, nil, [][]byte{AppendDelta(nil, 0, 10, false, []byte("row"))})
+	val, _, err := op.Key(c, nil, nil, [][]byte{AppendDelta(nil, 0, 10, nil, []byte("row"))})
 	if err != nil {
 		t.Fatal(err)
 	}

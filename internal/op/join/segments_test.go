@@ -107,12 +107,12 @@ func TestSegmentsGiveTheSameResults(t *testing.T) {
 				horizon = now + 1000
 				for i := range 75 {
 					key := fmt.Sprint(max(i, 14))
-					deltas[key] = append(deltas[key], AppendDelta(nil, 0, now+rng.Int64N(300), false, []byte(long)))
+					deltas[key] = append(deltas[key], AppendDelta(nil, 0, now+rng.Int64N(300), nil, []byte(long)))
 				}
 			}
 			for range rows {
 				key, row := fmt.Sprint(rng.IntN(80)), strings.Repeat("r", rng.IntN(3))
-				deltas[key] = append(deltas[key], AppendDelta(nil, rng.IntN(2), now+rng.Int64N(300), false, []byte(row)))
+				deltas[key] = append(deltas[key], AppendDelta(nil, rng.IntN(2), now+rng.Int64N(300), nil, []byte(row)))
 			}
 			want, _ := flat.run(now, now-1000, deltas)
 			if got, err := packed.run(now, horizon, deltas); err != nil || !slices.Equal(got, want) {
@@ -145,7 +145,7 @@ func TestExtendedSegmentsAreRead(t *testing.T) {
 		key + "\x06": []byte("S\x00\x00\x00#\x19\xd3\xc3" + strings.Repeat("\x00", 20) + "#\x19\xd3\xc3"),
 		key + "\x08": []byte("\x01k" + strings.Repeat("\x02a\x05"+zeros, 8) + "\x00\x01k\x02b\x06" + zeros + "\x00"),
 	}
-	out, err := s.run(2, 34, map[string][][]byte{"k": {AppendDelta(nil, 1, 9, false, []byte("right"))}})
+	out, err := s.run(2, 34, map[string][][]byte{"k": {AppendDelta(nil, 1, 9, nil, []byte("right"))}})
 	var got []string
 	for _, row := range out {
 		m, _ := ReadMatch([]byte(row))
@@ -161,7 +161,7 @@ func TestExtendedSegmentsAreRead(t *testing.T) {
 
 func TestCorruptSegmentsAreRefused(t *testing.T) {
 	batchOf := func(side int) map[string][][]byte {
-		return map[string][][]byte{"k": slices.Repeat([][]byte{AppendDelta(nil, side, 5, false, []byte("row"))}, minSegmentRows)}
+		return map[string][][]byte{"k": slices.Repeat([][]byte{AppendDelta(nil, side, 5, nil, []byte("row"))}, minSegmentRows)}
 	}
 	for row := range 3 { // the directory, the index, the entries
 		s := newJoinShard(Interval{Within: 10, Pairs: true})

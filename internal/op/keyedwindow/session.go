@@ -43,7 +43,7 @@ type Session struct {
 	hasNoOpenRows bool // none of the key's open sessions has a row
 
 	timings Timings
-	// closedUntil is a time after which none of the key's closed sessions ends. It stays notStored with ByBatch.
+	// All closed sessions of the key end by closedUntil. It stays noClosedUntil with ByBatch.
 	closedUntil int64
 
 	open    []session // of indexed sessions, only those that the batch needs
@@ -121,7 +121,7 @@ func (o *Session) place(c *plan.KeyContext, old []byte, deltas [][]byte, take fu
 			return err
 		}
 	}
-	if o.closedUntil == notStored && !o.ByBatch {
+	if o.closedUntil == noClosedUntil && !o.ByBatch {
 		o.closedUntil = o.inferClosedUntil(c)
 	}
 	var blocks sessionBlocks
@@ -351,7 +351,7 @@ func (o *Session) Wake(val []byte) int64 {
 	nextEnd, val := cutNextEnd(val)
 	first := WakeFor(nextEnd)
 	val = bytes.TrimPrefix(val, noOpenRowsMark)
-	if string(val) == noSessions {
+	if string(val) == emptySessionLists {
 		return opstate.WakeAt(o.forgetTime(closedUntil))
 	}
 	r := enc.NewReader(val)
@@ -379,7 +379,7 @@ func (o *Session) Retime(row plan.StoredRow, _ plan.Retimed) (val []byte, wake i
 }
 
 func (o *Session) store(dst []byte) []byte {
-	if o.closedUntil != notStored {
+	if o.closedUntil != noClosedUntil {
 		dst = binary.AppendVarint(append(dst, closedUntilMark...), o.closedUntil)
 	}
 	if o.AllowedLateness > 0 && o.timings.NextEnd != math.MaxInt64 {

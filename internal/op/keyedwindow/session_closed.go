@@ -17,20 +17,20 @@ import (
 // stored, so a change needs a new semantics version.
 const maxClosedSessions = 256
 
-// notStored is the Session.closedUntil of a key whose value has none.
-const notStored = math.MinInt64
+// noClosedUntil is the Session.closedUntil of a key whose value has none.
+const noClosedUntil = math.MinInt64
 
 // closedUntilMark begins a value that has a Session.closedUntil, which follows it. No encoder writes a number that way.
 var closedUntilMark = []byte{0x83, 0}
 
-// noSessions is the end of a value whose lists are empty.
-const noSessions = "\x00\x00"
+// emptySessionLists is the end of a value whose lists are empty.
+const emptySessionLists = "\x00\x00"
 
 // cutClosedUntil returns the Session.closedUntil of a value, and the rest of that.
 func cutClosedUntil(val []byte) (closedUntil int64, rest []byte) {
 	rest, found := bytes.CutPrefix(val, closedUntilMark)
 	if !found {
-		return notStored, val
+		return noClosedUntil, val
 	}
 	r := enc.NewReader(rest)
 	return r.Varint(), r.Rest()
@@ -46,7 +46,7 @@ func (o *Session) rememberedFor() int64 {
 
 // forgetTime returns the watermark at which a key without sessions is removed.
 func (o *Session) forgetTime(closedUntil int64) int64 {
-	if closedUntil == notStored {
+	if closedUntil == noClosedUntil {
 		return closedUntil
 	}
 	return opstate.Plus(o.closingTime(closedUntil), o.rememberedFor())
@@ -65,7 +65,7 @@ func (o *Session) inferClosedUntil(c *plan.KeyContext) int64 {
 		return o.closed[len(o.closed)-1].end
 	}
 	closing := plan.Watermark(c.Now).Less(time.Duration(o.AllowedLateness))
-	return max(int64(closing.Less(time.Duration(o.rememberedFor()))), notStored+1)
+	return max(int64(closing.Less(time.Duration(o.rememberedFor()))), noClosedUntil+1)
 }
 
 // expire removes the rows of the closed sessions whose retention has ended.

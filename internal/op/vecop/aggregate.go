@@ -52,7 +52,7 @@ func newCombine(at site, d *stages.Step, a *rel.Aggregate) *combineStep {
 	s.fixed, s.simple = a.Windows.Fixed(), a.Windows.Simple()
 	s.c = collectorOf(t, a, func() *combiner {
 		c := newCombiner(t, d.To, a)
-		t.readMarks = append(t.readMarks, c.readMark)
+		t.onWatermarkChange = append(t.onWatermarkChange, c.readMark)
 		return c
 	})
 	s.c.paths = append(s.c.paths, s)

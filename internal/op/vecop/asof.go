@@ -29,7 +29,7 @@ func linkAsOf(g *stages.Graph, p *plan.Plan) {
 		}
 		own := &plan.AsOf{Table: x.TimeSources, Keep: lookup.Retention, Step: x.Inputs[0].Label}
 		p.Exchanges[x.Slot].OwnState().AsOf = own
-		histories[x.In].AllowedLateness = max(histories[x.In].AllowedLateness, x.LatenessAhead)
+		histories[x.In].AllowedLateness = max(histories[x.In].AllowedLateness, x.DownstreamLateness)
 		for i, s := range g.Sources {
 			readsSource := func(in *stages.Step) bool { return slices.Contains(in.Rows.Sources, s.Scan.Source) }
 			if slices.ContainsFunc(x.Entries, readsSource) {
@@ -103,7 +103,7 @@ func newAsOfStep(s *changeStep, table *stages.Operator) *asOfStep {
 
 // appendIfBehind marks a row that is behind the watermark. It gets the location of its record, in case it is rejected later.
 func (s *asOfStep) appendIfBehind(dst []byte, record int32) []byte {
-	if !s.t.stage.CanBeLate || s.t.hasWaited || !s.mark.Passed(s.t.times.Int[record]) {
+	if !s.t.stage.CanBeLate || s.t.neverLate || !s.mark.Passed(s.t.times.Int[record]) {
 		return dst
 	}
 	return s.t.ref(s.partition, record).Append(asof.AppendBehind(dst))
@@ -209,5 +209,5 @@ func (s *asOfStage) readIfBehind(row []byte) (rest []byte, err error) {
 			return nil, err
 		}
 	}
-	return rest, s.expect(!isBehind)
+	return rest, s.splitBlock(!isBehind)
 }

@@ -45,7 +45,7 @@ func (s *sender) dedupDelta(n int, row []byte) []byte {
 	if s.to.Stamped {
 		s.delta = s.t.appendStampHead(s.delta, ref, stamps.Sets)
 	}
-	s.delta = dedup.AppendHeader(s.delta, at, ref.HasWaited)
+	s.delta = dedup.AppendHeader(s.delta, at, ref.NeverLate)
 	s.delta = append(s.appendPosition(s.delta, n), row...)
 	return s.delta
 }

@@ -6,37 +6,37 @@ import (
 )
 
 // A row that has waited for the watermark is never late, although the watermark has passed it. The stage after a lookup, a
-// join or a shuffle can have such rows among others that can be late. Each of its blocks has rows of only one kind.
+// join or a shuffle can have such rows among others that can be late. The two never share a block.
 
 // watermark returns the watermark by which the rows of the block are late for an operator that works in event time.
 func (t *task) watermark(of *stages.Operator) plan.Watermark {
-	if !t.stage.CanBeLate || t.hasWaited {
+	if !t.stage.CanBeLate || t.neverLate {
 		return plan.NoWatermark
 	}
 	return t.tc.Watermark(of.TimeSources)
 }
 
-// startsOtherKind reports whether the block must end before a row that has waited, or that has not.
-func (t *task) startsOtherKind(hasWaited bool) bool {
-	return hasWaited != t.hasWaited && t.stage.CanBeLate
+// needsNewBlock reports whether a row differs from those of the block in whether it can be late.
+func (t *task) needsNewBlock(neverLate bool) bool {
+	return neverLate != t.neverLate && t.stage.CanBeLate
 }
 
-// switchKind ends the block by calling flush, and prepares the steps for rows of the other kind.
-func (t *task) switchKind(flush func() error) error {
+// startOtherBlock ends the block by calling flush, and prepares the steps for the opposite value of neverLate.
+func (t *task) startOtherBlock(flush func() error) error {
 	if err := flush(); err != nil {
 		return err
 	}
-	t.hasWaited = !t.hasWaited
-	for _, read := range t.readMarks {
-		read()
+	t.neverLate = !t.neverLate
+	for _, changed := range t.onWatermarkChange {
+		changed()
 	}
 	return nil
 }
 
-// expect prepares the block for a row that has waited, or that has not.
-func (s *stage) expect(hasWaited bool) error {
-	if !s.t.startsOtherKind(hasWaited) {
+// splitBlock starts a new block if the next row needs one.
+func (s *stage) splitBlock(neverLate bool) error {
+	if !s.t.needsNewBlock(neverLate) {
 		return nil
 	}
-	return s.t.switchKind(s.flush)
+	return s.t.startOtherBlock(s.flush)
 }

@@ -278,7 +278,7 @@ func (s *upsertStep) withKeys(sel []int32) []int32 {
 
 // reportIfLate reports row i, whose event time is at, if it is a version behind the watermark of a table with a history.
 func (s *upsertStep) reportIfLate(i int32, at int64) {
-	if s.table.History == 0 || !s.canBeLate || s.t.hasWaited || at == txstate.NoTime {
+	if s.table.History == 0 || !s.canBeLate || s.t.neverLate || at == txstate.NoTime {
 		return
 	}
 	tc := s.t.tc

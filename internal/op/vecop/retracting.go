@@ -117,7 +117,7 @@ func (s *retractingStep) appendIfLate(dst []byte, i int32) []byte {
 
 // blockLateness returns what becomes of the late rows of the current block.
 func (s *retractingStep) blockLateness() aggregate.Lateness {
-	if s.t.hasWaited && s.windows.ByEventTime() {
+	if s.t.neverLate && s.windows.ByEventTime() {
 		return aggregate.Applied
 	}
 	return s.lateness

@@ -70,7 +70,7 @@ func newSender(t *task, x *stages.Operator) *sender {
 	case *rel.LateRows, *rel.TopN, *rel.Over, *rel.Track, *rel.Events, *rel.View:
 		panic("vecop: the rows for " + to.Base().Name + " are sent by other steps")
 	}
-	t.readMarks = append(t.readMarks, s.readMarks)
+	t.onWatermarkChange = append(t.onWatermarkChange, s.readMarks)
 	return s
 }
 
@@ -95,7 +95,7 @@ func (s *sender) readMarks() {
 	}
 	s.clock = s.mark
 	if lag > 0 && s.mark != plan.NoWatermark {
-		s.clock = s.t.tc.Cutoffs.Lagging(s.to.State.Name, s.mark, lag)
+		s.clock = s.t.tc.Cutoffs.LaggedClock(s.to.State.Name, s.mark, lag)
 	}
 }
 
@@ -213,7 +213,7 @@ func (s *sendStep) run(sel []int32) []int32 {
 		var at int64
 		if s.times != nil {
 			at = s.times.Int[record]
-			if out.clock.Passed(at) {
+			if out.clock.Passed(at) && !s.isNeverDuplicate(i) {
 				if !s.dropsLate && !s.late.take(i) {
 					s.t.rejectLate(record, s.label, out.clock.Delay(at), out.lateCause(at))
 				}
@@ -237,7 +237,11 @@ func (s *sendStep) run(sel []int32) []int32 {
 			continue
 		}
 		if out.interval { // the join sorts its rows, so they need not wait for those of other paths
-			s.wire = vec.AppendRow(join.AppendDelta(s.wire[:0], s.side, at, out.mark.Passed(at), nil), s.fields, int(i))
+			var behind []byte
+			if out.mark.Passed(at) {
+				behind = s.t.ref(out.partition, record).Append(nil)
+			}
+			s.wire = vec.AppendRow(join.AppendDelta(s.wire[:0], s.side, at, behind, nil), s.fields, int(i))
 			if err := s.t.tc.Out[out.to.Slot].Add(l.keys, s.wire); err != nil {
 				out.failed = err
 			}
@@ -247,7 +251,7 @@ func (s *sendStep) run(sel []int32) []int32 {
 		s.wire = vec.AppendRow(s.wire[:0], s.order, int(i))
 		if out.forwards {
 			ref := s.t.ref(out.partition, record)
-			ref.HasWaited = !s.canBeLate || s.t.hasWaited
+			ref.NeverLate = !s.canBeLate || s.t.neverLate
 			s.wire = ref.Append(s.wire)
 			if s.times != nil {
 				s.wire = binary.AppendVarint(s.wire, at)
@@ -266,6 +270,18 @@ func (s *sendStep) run(sel []int32) []int32 {
 	}
 	s.late.flush()
 	return nil
+}
+
+// isNeverDuplicate reports whether row i goes to a dedup that passes it because its key is null.
+func (s *sendStep) isNeverDuplicate(i int32) bool {
+	if !s.out.dedup {
+		return false
+	}
+	var key []byte
+	for _, c := range s.keys {
+		key = appendKeyAs(key, c, int(i), c.Type)
+	}
+	return s.out.to.NullKeys.Passes(key)
 }
 
 // appendWindowEnd appends the end of the window that starts at the time in c. If that is not a time, it appends null,

@@ -251,7 +251,7 @@ func (s *shuffleStage) readFields(side int, b []byte) (err error) {
 // readForwarded starts a row from one that is forwarded, and returns its event time if it has one.
 func (s *shuffleStage) readForwarded(b []byte) (at int64, err error) {
 	if b, err = s.ref.Read(b); err == nil {
-		err = s.expect(s.ref.HasWaited)
+		err = s.splitBlock(s.ref.NeverLate)
 	}
 	if err == nil && s.timed {
 		at, b, err = readVarint(b)

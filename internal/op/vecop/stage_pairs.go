@@ -60,21 +60,36 @@ func (s *pairStage) Row(key, b []byte) error {
 			j.Rows[side] = nil
 		}
 	}
-	return s.addPair(b[:len(key)], j.Rows[0], j.Rows[1], j.Time, !j.CanBeLate)
+	if err := s.splitBlock(j.Behind == nil); err != nil {
+		return err
+	}
+	if j.Behind != nil && s.t.stage.CanBeLate {
+		var ref recordRef
+		if _, err := ref.Read(j.Behind); err != nil {
+			return s.malformed(key, err)
+		}
+		s.refs = append(s.refs, ref)
+	}
+	return s.addPair(b[:len(key)], j.Rows[0], j.Rows[1], j.Time)
 }
 
 // Pair implements plan.PairTask.
 func (s *pairStage) Pair(key, left, right []byte, time int64) error {
-	return s.addPair(key, left, right, time, true)
+	if err := s.splitBlock(true); err != nil {
+		return err
+	}
+	return s.addPair(key, left, right, time)
 }
 
-// addPair adds a result to the block. A pair of rows that were on time counts as having waited.
-func (s *pairStage) addPair(key, left, right []byte, time int64, hasWaited bool) error {
-	if s.t.startsOtherKind(hasWaited) {
-		if err := s.t.switchKind(s.runBlock); err != nil {
-			return err
-		}
+// splitBlock is stage.splitBlock for a block of pairs.
+func (s *pairStage) splitBlock(neverLate bool) error {
+	if !s.t.needsNewBlock(neverLate) {
+		return nil
 	}
+	return s.t.startOtherBlock(s.runBlock)
+}
+
+func (s *pairStage) addPair(key, left, right []byte, time int64) error {
 	s.sides[0].add(left)
 	s.sides[1].add(right)
 	s.times = append(s.times, time)
@@ -127,11 +142,16 @@ func (s *pairStage) runBlock() error {
 		}
 	}
 	s.fillTimes(n)
-	s.refs, s.identities = vec.Extend(s.refs, n), vec.Extend(s.identities, n)
 	t.sel = vec.Iota(t.sel, n)
+	if len(s.refs) > 0 { // a step can ask for the origin of any row
+		for _, row := range t.sel {
+			s.fillValues(row)
+		}
+	}
+	s.refs, s.identities = vec.Extend(s.refs, n), vec.Extend(s.identities, n)
 	t.run(t.sel)
-	if len(t.rejected) > 0 {
-		s.fillValues()
+	for _, r := range t.rejected {
+		s.fillValues(r.record)
 	}
 	if err := t.flushRejected(); err != nil {
 		return err
@@ -164,14 +184,12 @@ func (s *pairStage) decode(d *joinSide) error {
 	return nil
 }
 
-// fillValues sets stage.values, from which a rejection may show its row.
-func (s *pairStage) fillValues() {
+// fillValues sets the stage.values of a row, from which a rejection may show it.
+func (s *pairStage) fillValues(row int32) {
 	s.values = vec.Extend(s.values, len(s.records)*len(s.columns))
-	for _, r := range s.t.rejected {
-		for k, c := range s.vectors {
-			if c != nil {
-				s.values[int(r.record)*len(s.columns)+k] = c.Value(int(r.record))
-			}
+	for k, c := range s.vectors {
+		if c != nil {
+			s.values[int(row)*len(s.columns)+k] = c.Value(int(row))
 		}
 	}
 }

@@ -41,10 +41,10 @@ type task struct {
 	orderedPaths int64 // the number of its orderKeys
 	rangeIndex   int   // of a source task that has any
 
-	// hasWaited says that the rows of the block have waited for the watermark, in a stage whose other rows can be late.
-	hasWaited bool
-	// readMarks has a function for each step that keeps a watermark, which reads it again after a change of hasWaited.
-	readMarks []func()
+	// neverLate says that the rows of the block cannot be late, although other rows of the stage can.
+	neverLate bool
+	// onWatermarkChange has a function for each step that keeps a watermark, which reads it again after a change of neverLate.
+	onWatermarkChange []func()
 
 	tc       *plan.TaskContext
 	ctx      scalar.Context
@@ -100,7 +100,7 @@ func (c compiler) newTask(s *stages.Stage) *task {
 // Begin implements plan.Task.
 func (t *task) Begin(tc *plan.TaskContext) error {
 	t.tc, t.unusable = tc, nil
-	t.hasWaited = false
+	t.neverLate = false
 	t.ctx = scalar.Context{Batch: tc.Batch, Partition: tc.Partition, Errs: t.ctx.Errs[:0], Built: t.ctx.Built, Meter: tc.Meter}
 	if t.input != nil {
 		t.input.begin(tc)

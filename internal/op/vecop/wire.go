@@ -45,12 +45,12 @@ type recordRef struct {
 	Partition int64 // 1 + the index in the batch's ranges
 	Offset    int64
 	Timestamp int64 // that of the record
-	HasWaited bool  // the row has waited for the watermark, so it is never late
+	NeverLate bool  // see task.neverLate
 }
 
 // Append appends the reference.
 func (r recordRef) Append(dst []byte) []byte {
-	if r.HasWaited {
+	if r.NeverLate {
 		r.Partition = ^r.Partition
 	}
 	dst = binary.AppendVarint(dst, r.Partition)
@@ -66,8 +66,8 @@ func (r *recordRef) Read(b []byte) (rest []byte, err error) {
 	if err == nil {
 		r.Timestamp, b, err = readVarint(b)
 	}
-	r.HasWaited = r.Partition < 0
-	if r.HasWaited {
+	r.NeverLate = r.Partition < 0
+	if r.NeverLate {
 		r.Partition = ^r.Partition
 	}
 	return b, err

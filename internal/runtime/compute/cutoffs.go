@@ -175,7 +175,7 @@ func (p *Program) withCutoffs(before, after *watermark.Times) *watermark.Times {
 		switch {
 		case st.AsOf != nil:
 			complete.Cutoffs[st.Schema.Name] = before.Cutoffs.Next(st.Schema.Name, st.AsOf, before.Marks)
-		case st.Lag > 0: // otherwise the watermark says the same
+		case st.Lag > 0: // without a lag the clock is the watermark, so nothing is stored
 			complete.Cutoffs[st.Schema.Name] = before.Clock(st.State)
 		}
 	}

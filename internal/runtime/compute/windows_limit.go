@@ -21,18 +21,18 @@ type windowCounts struct {
 }
 
 // checkOpenWindows refuses a batch that adds open windows beyond the memory limit. The windows of future rows have their
-// own half of it, so that the pipeline can go on once it rejects such rows. added has the starts of the batch's new
+// own half of it, so that the pipeline can go on once it rejects such rows. newStarts has the starts of the batch's new
 // windows, by state.
-func (p *Program) checkOpenWindows(res *Result, added map[string][]string) error {
+func (p *Program) checkOpenWindows(res *Result, newStarts map[string][]string) error {
 	limit := res.Job.Space.Ceiling() / 2
 	most := limit / openWindowBytes
-	var listed, fresh int
+	var listed, newTotal int
 	for _, st := range p.Windowed {
 		windows := res.Carry.windows[st.Schema.Name]
 		listed += windows.open.byStart.Len()
-		fresh += len(added[st.Schema.Name])
+		newTotal += len(newStarts[st.Schema.Name])
 	}
-	if limit == 0 || fresh == 0 || int64(listed) <= most {
+	if limit == 0 || newTotal == 0 || int64(listed) <= most {
 		return nil
 	}
 	horizons := watermark.HorizonsAt(p.plan, nil, res.Job.Time)
@@ -42,13 +42,13 @@ func (p *Program) checkOpenWindows(res *Result, added map[string][]string) error
 		if st.Clock != plan.ClockEvent {
 			continue
 		}
-		open, opened := countWindows(st, res.Carry, added[st.Schema.Name], horizons.Of(st))
+		open, newCounts := countWindows(st, res.Carry, newStarts[st.Schema.Name], horizons.Of(st))
 		all.future += open.future
 		all.others += open.others
-		if opened.future > 0 {
+		if newCounts.future > 0 {
 			addsFuture = st
 		}
-		if opened.others > 0 {
+		if newCounts.others > 0 {
 			addsOthers = st
 		}
 	}
@@ -62,7 +62,7 @@ func (p *Program) checkOpenWindows(res *Result, added map[string][]string) error
 }
 
 // countWindows counts the windows of a state that stay open after a batch, and those of them that the batch has added.
-func countWindows(st *plan.State, after Carry, added []string, horizon watermark.Horizon) (open, opened windowCounts) {
+func countWindows(st *plan.State, after Carry, newStarts []string, horizon watermark.Horizon) (open, newCounts windowCounts) {
 	name := st.Schema.Name
 	mark := after.Times.Least(st.TimeSources)
 	windows := after.windows[name].open
@@ -71,21 +71,21 @@ func countWindows(st *plan.State, after Carry, added []string, horizon watermark
 			counts.add(horizon.IsFutureWindow(start, st.Schema.Window.End(start)))
 		}
 	}
-	later := int64(windows.byStart.Len())
+	unvisited := int64(windows.byStart.Len())
 	for key := range windows.all {
 		count(&open, key)
-		later--
+		unvisited--
 		if open.future > 0 { // the later windows are in the future too
-			open.future += later
+			open.future += unvisited
 			break
 		}
 	}
-	for _, key := range added {
+	for _, key := range newStarts {
 		if windows.byStart.Has(key) {
-			count(&opened, key)
+			count(&newCounts, key)
 		}
 	}
-	return open, opened
+	return open, newCounts
 }
 
 func (c *windowCounts) add(isFuture bool) {

@@ -2,14 +2,19 @@ package arrival
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/tridentd/tridentd/admin"
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/engine"
+	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/operate/scripted"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/spec"
 	"github.com/tridentd/tridentd/window"
@@ -51,6 +56,75 @@ func TestALongerTTLDoesNotBringForgottenKeysBack(t *testing.T) {
 	j.expectRows(compute.RejectedState, 1)
 	if got := j.output(); got != 6 {
 		t.Errorf("the sink has %d rows, want one for each of 6 keys", got)
+	}
+}
+
+func TestALateRecordWithoutAKeyPassesADeduplication(t *testing.T) {
+	noKey := func(event) *int64 { return nil }
+	inGo := compile(func(s events) { engine.To(engine.Dedup(s, "firsts", noKey, engine.TTL(time.Minute)), "sink", target{}) })
+	inSQL := parse(t, "order.sql", strings.NewReplacer("(n bigint", "(absent int, n bigint", "'account'", "'absent'").Replace(dedupInSQL))
+	steps := []scripted.Step{sentTo(0, event{N: 1, At: start.Add(time.Hour)}), sentTo(0, event{N: 2, At: start})}
+	for language, pl := range map[string]*plan.Plan{"Go": inGo, "SQL": inSQL} {
+		if got := run(t, pl, steps)["sink/"]; len(got) != 2 {
+			t.Errorf("in %s, the sink has %q, want both records", language, got)
+		}
+	}
+}
+
+func TestADeduplicationThatStartsEmptyHasForgottenNothing(t *testing.T) {
+	j := newJob(t, fileTable("orders", "timestamptz", "")+"CREATE TABLE out WITH (connector = 'file', dir = 'out') AS SELECT * FROM orders;")
+	j.add("orders", rowAt("first", "12:00"))
+	j.run()
+	j.migrateTo("lateness = '0s'", "lateness = '0s', dedup.by = 'k', dedup.ttl = '1h'", "accept = 'true'; SET migration.accept_loss = 'out'")
+	j.add("orders", rowAt("second", "11:50"))
+	j.run()
+	j.expectRows(compute.RejectedState, 0)
+}
+
+func TestAFillReportsTheRowsThatAreLateForIt(t *testing.T) {
+	j := newJob(t, fileTable("orders", "timestamptz", "")+"CREATE MATERIALIZED VIEW total AS SELECT count(*) FROM orders;")
+	j.add("orders", rowAt("k", "12:00"))
+	j.run()
+	j.add("orders", rowAt("k", "08:00"), rowAt("k", "09:00"))
+	j.run()
+	j.text += "CREATE MATERIALIZED VIEW hours AS SELECT window_start, count(*) FROM orders, tumble(at, interval '1 hour') GROUP BY 1;"
+	report := must(admin.Migrate(t.Context(), admin.Target{Pipeline: engine.Wrap(j.target().Plan), DataDir: j.dir}, admin.MigrateOptions{}))
+	expectText(t, "the report", fmt.Sprint(report), "the fill of hours has left out late rows (2)")
+}
+
+// The join takes the late record for the sake of one window, and the other window rejects its pair.
+func TestALatePairIsReportedWithItsRecord(t *testing.T) {
+	const inYAML = `pipeline: order
+sources:
+  events: {file: {paths: [unused]}, decode: json, types: {n: int, account: int, at: timestamp}, time: {field: at, lateness: 1s}}
+streams:
+  pairs: {from: events, steps: [{join: {with: events, on: {account: account}, as: other, within: 1s}}]}
+  corrected: {from: pairs, steps: [{window: {tumbling: 1m, allowed_lateness: 6h}}, {aggregate: {x: sum(n)}}]}
+  punctual: {from: pairs, steps: [{window: {session: 1m}}, {aggregate: {x: sum(n)}}]}
+`
+	inGo := compile(func(s events) {
+		pairs := engine.Join(s, s, time.Second, account, account, func(a, _ event) event { return a })
+		minutes := window.Tumbling(time.Minute)
+		engine.Aggregate(engine.GroupByWindow(pairs, minutes, account, "k", engine.AllowedLateness(6*time.Hour)), "corrected", agg.Count[event]("x"))
+		engine.Aggregate(engine.GroupByWindow(pairs, minutes, account, "k"), "punctual", agg.Count[event]("x"))
+	})
+	steps := []scripted.Step{sentTo(0, event{At: start.Add(time.Hour)}), sentTo(0, event{At: start.Add(time.Hour)}, event{At: start})}
+	for _, pl := range []*plan.Plan{parse(t, "order.yaml", inYAML), inGo} {
+		script := must(scripted.NewScript(pl, "order", nil, steps))
+		results, db := runOnce(t, script.Plan(pl), script.Input(), scripted.Circumstances{Procs: 1, Pending: 1, Wire: true})
+		snap := must(db.Snapshot())
+		var locations []string
+		for row, err := range snap.Scan(t.Context(), compute.RejectedState, nil, nil) {
+			locations = append(locations, value.KeyText(must(row.Key, err)))
+		}
+		must(0, snap.Close())
+		want := value.AppendKeyString(value.AppendKeyString(nil, "events"), "events")
+		for _, n := range []int64{0, 2, 0} { // the partition, the offset, and the number of the rejection
+			want = value.AppendKeyInt(want, n)
+		}
+		if !slices.Equal(locations, []string{value.KeyText(want)}) || len(results["corrected"]) != 2 {
+			t.Errorf("rejected %q, want %q; results: %v", locations, value.KeyText(want), results)
+		}
 	}
 }
 

@@ -2,7 +2,6 @@ package sqlquery
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -499,8 +498,8 @@ func (s *scope) alignWindows(w *algebra.Windows, args []*ast.Node, t sqlfunc.Val
 			return false
 		case len(args) == 1 && offset != 0 && mayBeZone(v):
 			text := v.X.Value.Str()
-			hint := fmt.Sprintf("for local time, name the zone, as in 'Asia/Shanghai'; to shift the windows by %s, write interval '%s'",
-				offset, text)
+			hint := "for local time, name the zone, as in 'Asia/Shanghai'; to shift the windows, give a unit: " +
+				"interval '-8 hours' begins days at midnight in UTC+8"
 			s.Errorf(pgerror.InvalidParameterValue, at, hint, "'%s' could be the time zone or the offset of %s()", text, function)
 			return false
 		case w.Calendar:

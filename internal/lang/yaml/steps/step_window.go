@@ -190,7 +190,7 @@ func (s *windowStep) check(c *typeChecker, p *path) {
 		c.Add(s.n.Get("allowed_lateness").KeyAt, "remove allowed_lateness", "%v", err)
 	}
 	if s.windows.HasLateness() {
-		s.checkWayOfLateRows(c, p)
+		s.checkLateRowsCanArrive(c, p)
 	}
 	if n := s.n.Get("early_results"); n != nil {
 		s.windows.Early = new(n.Duration)
@@ -205,10 +205,10 @@ func (s *windowStep) check(c *typeChecker, p *path) {
 	}
 }
 
-// checkWayOfLateRows refuses an allowed lateness if late rows cannot reach the windows.
-func (s *windowStep) checkWayOfLateRows(c *typeChecker, p *path) {
+// checkLateRowsCanArrive refuses an allowed lateness if late rows cannot reach the windows.
+func (s *windowStep) checkLateRowsCanArrive(c *typeChecker, p *path) {
 	var step string
-	final := rel.FinalBefore(p.Node)
+	final := rel.RejecterBefore(p.Node)
 	switch final.(type) {
 	case nil:
 		return
