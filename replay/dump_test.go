@@ -52,8 +52,8 @@ func TestDump(t *testing.T) {
 		t.Run(fmt.Sprintf("keep %t", keep), func(t *testing.T) {
 			w := newWorld(t)
 			w.keep = keep
-			for _, f := range []string{"in-0.txt", "in-1.txt", "in-2.txt"} {
-				w.write(f, "")
+			for _, f := range []string{"in-0.txt", "in-2.txt"} {
+				w.write(f, "z\n") // an empty file would become idle in a further batch
 			}
 			w.write("in-1.txt", strings.Repeat("a b\n", perBatch)+"b c\nc c\n")
 			w.run("data")

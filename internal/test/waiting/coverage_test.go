@@ -45,9 +45,11 @@ var undrawn = map[string]string{
 
 	// Closes is drawn, but the operator that it selects does not show it. The others need updating input, which no
 	// operator of the test has.
-	"topn: AppendOnly": "go yaml sql",
-	"topn: Closes":     "go yaml sql",
-	"topn: Gap":        "go yaml sql",
+	"topn: AppendOnly":      "go yaml sql",
+	"topn: Closes":          "go yaml sql",
+	"topn: Gap":             "go yaml sql",
+	"topn: Ends":            "go yaml sql",
+	"topn: AllowedLateness": "go yaml sql",
 }
 
 // settinglessKind declares only its name, so no edit can change a setting of it. It also needs updating input.
