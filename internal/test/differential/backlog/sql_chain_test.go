@@ -48,11 +48,14 @@ func generateSQL(seed uint64) *sqlChain {
 		last = c.view(union, union)
 	}
 	last = c.extend(last, firstSteps, c.r.IntN(3))
+	mayBeFinal := false // a step before the last windows may refuse an allowed lateness
 	if c.sometimes(6, "sessions") { // which take only the event time of a source, and allow no windows after them
 		last = c.lastWindows(last, (*sqlChain).sessions)
 		c.showsOpen = c.sometimes(2, "open sessions")
 	} else {
-		last = c.extend(last, laterSteps, c.r.IntN(4))
+		steps := c.r.IntN(4)
+		mayBeFinal = steps > 0
+		last = c.extend(last, laterSteps, steps)
 		c.showsOpen = c.sometimes(4, "open windows")
 		if c.showsOpen { // earlier windows must be in a materialized view
 			stored := c.declareView(true, "TABLE "+last, "TABLE "+last)
@@ -68,7 +71,12 @@ func generateSQL(seed uint64) *sqlChain {
 	}
 	fmt.Fprintf(&c.plain, "CREATE VIEW result AS %s;\n", result)
 	if c.showsOpen {
-		panes := pick(c.r, "", ", allowed_lateness = '6s'", ", early_results = '3s'", ", allowed_lateness = '1s', early_results = '1h'")
+		choices := []string{"", ", allowed_lateness = '6s'", ", early_results = '3s'", ", allowed_lateness = '1s', early_results = '1h'"}
+		if mayBeFinal {
+			choices[1] = ""
+			choices[3] = ", early_results = '1h'"
+		}
+		panes := pick(c.r, choices...)
 		fmt.Fprintf(&c.bounded, "CREATE MATERIALIZED VIEW result WITH (emit = 'updates'%s) AS %s;\n", panes, result)
 		c.bounded.WriteString("CREATE TABLE upserted WITH (connector = 'kafka', brokers = '127.0.0.1:1', topic = 'upserted',\n" +
 			"  key = 'k, since') AS SELECT * FROM result;\n" +
