@@ -15,7 +15,7 @@ import (
 // both returns the traits of a relation that has the rows of a and b.
 func both(a, b relation) traits {
 	t := traits{appendOnly: a.appendOnly && b.appendOnly, joins: max(a.joins, b.joins)}
-	t.records, t.results = a.records || b.records, a.results || b.results
+	t.results = a.results || b.results
 	if a.clock != 0 && b.clock != 0 {
 		t.clock = a.clock | b.clock
 	}
@@ -360,9 +360,6 @@ func version(table relation, where, order string) string {
 // tableLookup sees a table as the row's batch has left it. For an updating input that is not a function of the current
 // rows, so the result is then ignored: the rows must only keep their identities.
 func (p *pipeline) tableLookup(in relation) {
-	if in.mixed() {
-		return
-	}
 	from := p.other(func(r relation) bool { return r.ordered })
 	name, table := p.latest(from, "")
 	if !in.appendOnly {
@@ -376,7 +373,8 @@ func (p *pipeline) tableLookup(in relation) {
 		lookupSteps(name, "")...)
 }
 
-// asOfLookup finds the version at a row's time, among those that have arrived when the row stops waiting.
+// asOfLookup finds the version at a row's time, among those that have arrived when the row stops waiting. Only a
+// row that arrives behind the watermark can be late afterwards.
 func (p *pipeline) asOfLookup(in relation) {
 	if in.operator != "source" { // only those have the field at
 		return
@@ -385,8 +383,8 @@ func (p *pipeline) asOfLookup(in relation) {
 	name, table := p.latest(from, ", history: 1h")
 	rows := engine.LookupAsOf(in.stream(), table.History(time.Hour), p.name(""), idOf, withFound)
 	out := both(in, from).ofResults()
-	query := fmt.Sprintf("SELECT emitted, t, id, %s, v FROM (SELECT *, %s AS emitted FROM %s) l WHERE emitted NOT NULL",
-		version(from, "t <= l.t AND batch <= emitted", "t DESC, seq DESC"), from.clock.reaches("t + 1", "batch"),
-		out.clock.onTime(in))
-	p.add(out, engine.Inserts(rows), withTime+query, in.name, lookupSteps(name, ", as_of: at")...)
+	query := fmt.Sprintf("SELECT emitted, t, t < %s, id, %s, v FROM (SELECT *, %s AS emitted FROM %s) l WHERE emitted NOT NULL",
+		out.clock.at("l.batch"), version(from, "t <= l.t AND batch <= emitted", "t DESC, seq DESC"),
+		from.clock.reaches("t + 1", "batch"), in.name)
+	p.add(out, engine.Inserts(rows), "(batch, t, late, id, g, v) "+query, in.name, lookupSteps(name, ", as_of: at")...)
 }

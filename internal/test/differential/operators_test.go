@@ -51,9 +51,6 @@ func (p *pipeline) flatMap(in relation) {
 }
 
 func (p *pipeline) repartition(in relation) {
-	if in.mixed() {
-		return
-	}
 	rows := in.rows // Go cannot repartition an updating stream
 	if in.appendOnly {
 		rows = engine.Inserts(in.stream().Shuffle(3))
@@ -109,14 +106,14 @@ func (p *pipeline) table(in relation) {
 }
 
 // dedupInEventTime follows each id from one row that passes to the next, with a list of the earlier ones. A row repeats
-// one of those if it is less than the TTL away, unless the watermark has reached the end of that one's TTL.
+// one of those if it is less than the TTL away. A row that is over a TTL behind the watermark is late.
 func (p *pipeline) dedupInEventTime(in relation) {
 	ttl := 1 + p.r.IntN(6)
-	query := fmt.Sprintf(`WITH RECURSIVE r AS (SELECT *, %[1]s AS mark, max(t, %[1]s) AS now FROM %[2]s),
+	query := fmt.Sprintf(`WITH RECURSIVE r AS (SELECT * FROM %[2]s WHERE t >= %[1]s - %[3]d),
 		passed(seq, earlier) AS (SELECT min(seq), ',' FROM r GROUP BY id UNION
 			SELECT (SELECT x.seq FROM r x WHERE x.id = l.id AND x.seq > l.seq AND NOT EXISTS (
 				SELECT 1 FROM r p WHERE p.id = l.id AND (p.seq = l.seq OR instr(earlier, ',' || p.seq || ','))
-					AND x.mark < p.now + %[3]d AND abs(x.t - p.t) < %[3]d) ORDER BY x.seq LIMIT 1),
+					AND abs(x.t - p.t) < %[3]d) ORDER BY x.seq LIMIT 1),
 				earlier || l.seq || ',' FROM passed JOIN r l USING (seq))
 		SELECT %[4]s, id, g, v FROM r WHERE seq IN (SELECT seq FROM passed)`, in.clock.at("batch"), in.name, ttl*1000, hidden)
 	p.add(in.traits, engine.Inserts(engine.Dedup(in.stream(), p.name(""), byID.of, engine.TTL(seconds(ttl)))), allColumns+query,

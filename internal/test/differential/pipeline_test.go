@@ -35,9 +35,9 @@ type traits struct {
 	// A clock makes t valid, the event time in milliseconds, and late: whether the row can be late. One millisecond
 	// stands for the nanosecond by which the result of a window precedes its end.
 	clock clock
-	// These say whether event times can be those of records, which can be late, and those of results, which cannot.
-	records, results bool
-	joins            int // bounds the size of the results
+	// results says that event times can be those of results, and not only those of records.
+	results bool
+	joins   int // bounds the size of the results
 }
 
 // stream returns an append-only relation.
@@ -60,12 +60,9 @@ func (t traits) updating() traits {
 
 // ofResults returns the traits of the results of an operator that goes by event time.
 func (t traits) ofResults() traits {
-	t.records, t.results = false, true
+	t.results = true
 	return t.unordered()
 }
-
-// mixed reports whether YAML refuses to forward the rows through an exchange, which could not tell which can be late.
-func (t traits) mixed() bool { return t.records && t.results }
 
 // clock is a set of sources, as bits, and stands for the least of their watermarks. It is 0 without event time.
 type clock int
@@ -160,7 +157,7 @@ func generate(r *rand.Rand) *pipeline {
 			EventTime(func(r record) time.Time { return time.Unix(r.At, 0) }, lateness*time.Second)
 		p.records[p.name("")] = records
 		rows := engine.Map(records, func(r record) row { return row{r.ID, r.G, r.V} })
-		p.add(traits{appendOnly: true, ordered: true, records: true, clock: 1 << i}, engine.Inserts(rows),
+		p.add(traits{appendOnly: true, ordered: true, clock: 1 << i}, engine.Inserts(rows),
 			"(seq, batch, t, late, id, g, v) SELECT seq, batch, t, true, id, g, v FROM "+name, name,
 			"keep: [id, g, v, at]")
 	}

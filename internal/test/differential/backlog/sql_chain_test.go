@@ -48,7 +48,7 @@ func generateSQL(seed uint64) *sqlChain {
 		last = c.view(union, union)
 	}
 	last = c.extend(last, firstSteps, c.r.IntN(3))
-	mayBeFinal := false // a step before the last windows may refuse an allowed lateness
+	mayBeFinal := false             // a step before the last windows may refuse an allowed lateness
 	if c.sometimes(6, "sessions") { // which take only the event time of a source, and allow no windows after them
 		last = c.lastWindows(last, (*sqlChain).sessions)
 		c.showsOpen = c.sometimes(2, "open sessions")
