@@ -100,8 +100,14 @@ func (p *Pipeline) planOrder(pl *plan.Plan) {
 	for i, e := range p.exchanges {
 		step := p.orderOf(e)
 		first := e
-		if slices.Contains(p.stamping.tables, i) {
+		isStamped := slices.Contains(p.stamping.tables, i)
+		if isStamped {
 			first = p.exchanges[i-1]
+		}
+		for _, s := range p.sources {
+			if step.NeedsOrderOf(o.stepAt(&s.plan.Parallel)) && (!isStamped || !s.plan.Stamped) {
+				s.plan.OrderedExchanges = append(s.plan.OrderedExchanges, e.Name)
+			}
 		}
 		first.Ordered = step.Sorts
 		o.byExchange[i] = step

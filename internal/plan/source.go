@@ -36,6 +36,11 @@ type Source struct {
 	ReadsFiles bool
 	// OrderMatters says that a result depends on the order of the records with the same key, as a table's rows do.
 	OrderMatters bool
+	// OrderedExchanges names the exchanges whose results depend on the order in which the partitions are read. It leaves
+	// out a table that compares the timestamps of the records.
+	OrderedExchanges []string
+	// Flattened says that the source has change events that need not have a position in the database's log.
+	Flattened bool
 	// OptionalColumns lists the columns that a CSV file may lack.
 	OptionalColumns []string
 	// OnBad is the policy for the source's bad records.

@@ -56,7 +56,8 @@ func WatchColumns(p *plan.Plan, sources map[string]ChangeSource) {
 		if !ok {
 			continue
 		}
-		s.OrderMatters = s.OrderMatters || source.Flattened // such events need not have a position in the database's log
+		s.Flattened = source.Flattened
+		s.OrderMatters = s.OrderMatters || s.Flattened
 		// The new names are in the plan's text but not in its definition, so declaring them needs no migration.
 		if len(source.Renamed) > 0 {
 			p.Text += fmt.Sprintf("\nsource %s renamed %q\n", s.ID, source.Renamed) // sorted by key

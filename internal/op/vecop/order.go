@@ -147,6 +147,11 @@ func (o ordering) apply(g *stages.Graph, p *plan.Plan) {
 	for _, x := range g.Operators {
 		step := o.operators[x]
 		p.Exchanges[x.InputSlot()].Ordered = step.Sorts
+		for _, s := range p.Sources {
+			if step.NeedsOrderOf(o.sources[s.ID]) && (!x.Stamped || !s.Stamped) {
+				s.OrderedExchanges = append(s.OrderedExchanges, p.Exchanges[x.Slot].Name)
+			}
+		}
 		if len(x.Inputs) > 0 {
 			report(x.Inputs[0].Label, step.Causes)
 		}

@@ -111,6 +111,12 @@ func (s *Step) FollowsShuffle() bool { return s.in.shuffled }
 // TakesKeys reports whether the rows that are sent to a step need order keys. It is false for nil.
 func (s *Step) TakesKeys() bool { return s != nil && (s.Sorts || s.Carries) }
 
+// NeedsOrderOf reports whether the step's results depend on the order in which another step emits its rows. Call it after
+// Analyze.
+func (s *Step) NeedsOrderOf(root *Step) bool {
+	return s.Needs == KeyOrder && slices.Contains(s.in.roots, root)
+}
+
 // Analyze decides which steps sort their input, and which carry order keys. Each step must come after its inputs.
 func Analyze(steps []*Step) {
 	for _, s := range steps {
