@@ -33,6 +33,8 @@ type Survey struct {
 	IsFile bool
 	// Turn is the index of a file in the order in which the source applies its files if Env.OrderMatters is set.
 	Turn int
+	// Modified is when a file was last written; zero if it is empty, or that is unknown.
+	Modified time.Time
 	// Err is the reason why the partition could not be queried. The offsets are then -1.
 	Err error
 }
@@ -46,6 +48,8 @@ type SurveyQuery struct {
 	Time  time.Time // if not zero, the time for which Survey.At is looked up
 	// Oldest requests Survey.Oldest, which costs one read per lagging partition.
 	Oldest bool
+	// SkipsCounts says that the offsets are not needed. A source that has to count its records then returns -1 for them.
+	SkipsCounts bool
 }
 
 // Unasked returns the survey of a partition that could not be queried.

@@ -2,6 +2,7 @@ package file
 
 import (
 	"context"
+	"os"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
@@ -48,7 +49,16 @@ func (s Source) Survey(ctx context.Context, id string, framing emitter.Framing, 
 	}
 	var all []emitter.Survey
 	for _, f := range files {
-		all = append(all, e.survey(ctx, f))
+		found := emitter.Unasked(f.id, nil)
+		if !q.SkipsCounts {
+			found = e.survey(ctx, f)
+		}
+		found.IsFile = true
+		found.Turn = f.turn
+		if info, err := os.Stat(f.path); err == nil && info.Size() > 0 {
+			found.Modified = info.ModTime()
+		}
+		all = append(all, found)
 	}
 	return all, nil
 }
@@ -67,7 +77,7 @@ func (e *Emitter) survey(ctx context.Context, f *partition) emitter.Survey {
 	if err != nil {
 		return emitter.Unasked(f.id, err)
 	}
-	s := emitter.Survey{Partition: f.id, End: n, LogEnd: n, At: -1, Invalid: invalid, IsFile: true, Turn: f.turn}
+	s := emitter.Survey{Partition: f.id, End: n, LogEnd: n, At: -1, Invalid: invalid}
 	if f.form != nil {
 		form := *f.form
 		form.at = fingerprint{}
