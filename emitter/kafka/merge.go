@@ -18,6 +18,7 @@ import (
 // after the last of them has begun. From then on each key stays in its partition, and they are read independently.
 //
 // The brokers know when each partition begins, so nothing is stored. The ledger records the resulting ranges.
+// A fill checks the order of the same stretch, so internal/runtime/replay/order_keys.go repeats the rule for its end.
 
 const (
 	// producerDelay is how long a producer may go on using a topic's former partitions: the default of its

@@ -61,7 +61,8 @@ func (f *filling) newReplay(ctx context.Context) (*pebblestate.DB, step, error) 
 	for _, name := range slices.Concat(f.Plan.UnneededCalls(scope.filled), f.Plan.OperatorsOutside(&f.r.Change.Is, scope.needed)) {
 		limited.Skipped[name] = true
 	}
-	filler, err := replay.NewFiller(ctx, &limited, o, replay.Scope{Skipped: skipped, Early: f.r.EarlyTables}, replay.Filling{
+	special := replay.Scope{Skipped: skipped, Early: f.r.EarlyTables, Corrected: f.correctedExchanges()}
+	filler, err := replay.NewFiller(ctx, &limited, o, special, replay.Filling{
 		Sources: e.Sources, States: e.Rename, Drop: e.Drop, Retimed: e.Retimed, FromInput: f.o.FromInput,
 		Note: func(text string) { f.notef("%s", text) },
 	})
@@ -107,6 +108,19 @@ func (f *filling) newReplay(ctx context.Context) (*pebblestate.DB, step, error) 
 		return f.settleWindows(ctx, db, &scope, lost.cutoffs)
 	}
 	return db, round, nil
+}
+
+// correctedExchanges returns replay.Scope.Corrected.
+func (f *filling) correctedExchanges() (names []string) {
+	if !f.r.Upgrades() {
+		return nil
+	}
+	for _, e := range f.Plan.Exchanges {
+		if rows := e.Rows(); rows != nil && !f.backfills(rows.Schema.Name) {
+			names = append(names, e.Name)
+		}
+	}
+	return names
 }
 
 // explainReplay rewrites an error of a replay so that it suits a migration. err may be nil.

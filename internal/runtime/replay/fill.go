@@ -14,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
+	"github.com/tridentd/tridentd/internal/upgrade"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -56,15 +57,21 @@ type Filler struct {
 	r    *run
 	how  Filling
 	done batch.Txid // the last entry that has been rerun
+
+	ordered []*plan.Source // see orderedSources
+	checked batch.Txid     // the last entry that checkOrder has seen
+	settled map[string]int // by source: the number of its partitions when checkOrder found their order settled
 }
 
-// Scope names the sources that a fill does not read as the ledger says.
+// Scope names the sources and exchanges that a fill treats specially.
 type Scope struct {
 	Skipped []string // they get no records
 	Early   []string // with Filling.FromInput, all their records come before those of the ledger
+	// Corrected names the exchanges that an upgrade computes again. They may keep the order that their stored rows have had.
+	Corrected []string
 }
 
-// NewFiller reads the ledger. It reruns nothing yet.
+// NewFiller reads the ledger, and refuses batches whose order would give wrong results. It reruns nothing yet.
 func NewFiller(ctx context.Context, p *plan.Plan, o Options, scope Scope, how Filling) (_ *Filler, err error) {
 	r := newRun(p, o)
 	r.skippedSources = scope.Skipped
@@ -82,10 +89,14 @@ func NewFiller(ctx context.Context, p *plan.Plan, o Options, scope Scope, how Fi
 	if err := r.prepare(ctx, &how, scope.Early); err != nil {
 		return nil, err
 	}
+	f := &Filler{r: r, how: how, done: r.first - 1, ordered: r.orderedSources(scope), settled: map[string]int{}}
+	if err := f.checkOrder(ctx); err != nil {
+		return nil, err
+	}
 	if r.plan, err = r.withFirstCopies(ctx); err != nil {
 		return nil, err
 	}
-	return &Filler{r: r, how: how, done: r.first - 1}, nil
+	return f, nil
 }
 
 // Advance reruns the batches that have committed since the last round into db, which is the same in each round. clocks
@@ -106,7 +117,10 @@ func (f *Filler) Advance(ctx context.Context, db *pebblestate.DB, clocks map[str
 
 // Finish is Advance for the last round.
 func (f *Filler) Finish(ctx context.Context, db *pebblestate.DB, clocks map[string]int64) error {
-	if err := f.follow(ctx); err != nil || f.r.last == f.done {
+	if err := f.follow(ctx); err != nil {
+		return err
+	}
+	if err := f.checkOrder(ctx); err != nil || f.r.last == f.done {
 		return err
 	}
 	if p := f.r.pace; p != nil {
@@ -201,6 +215,9 @@ func (r *run) prepare(ctx context.Context, how *Filling, early []string) error {
 			return err
 		}
 		renames.follow(&e)
+		if !e.Reset && (e.Plan != r.sum || upgrade.IsEarlier(e.Semantics)) {
+			r.hasForeignBatches = true
+		}
 		if first == 0 && !e.Reset {
 			first = e.Txid
 		}
@@ -235,14 +252,12 @@ func (r *run) prepare(ctx context.Context, how *Filling, early []string) error {
 			e.Statics = append(e.Statics, fresh...)
 		}
 	}
-	entries := r.entries(ctx, r.first, r.last)
 	if how.FromInput {
 		if r.input, err = r.survey(ctx, how, fresh, early); err != nil {
 			return err
 		}
-		entries = r.input.withSynthetic(entries)
 	}
-	for e, err := range entries {
+	for e, err := range r.filledEntries(ctx) {
 		if err != nil {
 			return err
 		}

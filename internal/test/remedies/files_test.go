@@ -170,6 +170,72 @@ streams:
 	}
 }
 
+const countedExports = `CREATE TABLE prices (k text, n int) WITH (connector = 'file', paths = 'in/*', format = 'json');
+CREATE MATERIALIZED VIEW totals AS SELECT k, sum(n) AS n FROM prices GROUP BY k;`
+
+func (p *project) export(n int) {
+	p.write(fmt.Sprintf("in/export-%d.jsonl", n), fmt.Sprintf(`{"k":"a","n":%d}`+"\n", n))
+}
+
+// In the next two tests, the order by name stands for a concurrent read that happens to take the changes first.
+
+func (p *project) writeExportAndChanges() {
+	p.write("export.jsonl", `{"k":"a","n":9}`+"\n")
+	p.write("changes.jsonl", `{"k":"a","n":10}`+"\n")
+}
+
+func TestRemedyForConfigurationWithAFillOverFilesInByteOrder(t *testing.T) {
+	t.Parallel()
+	const input = "WITH (connector = 'file', paths = 'export.jsonl', paths = 'changes.jsonl', format = 'json'"
+	const view = "\nCREATE MATERIALIZED VIEW totals AS SELECT k, sum(n) AS n FROM prices GROUP BY k;"
+	const original = "CREATE TABLE prices (k text, n int) " + input + ", order = 'name');"
+	p := newProject(t, "p.sql", original+view)
+	p.writeExportAndChanges()
+	p.continuesWith("a,19")
+	p.write("p.sql", "CREATE TABLE prices (k text PRIMARY KEY, n int) "+input+");"+view)
+	p.command("migrate", "--rebuild", "all").fails(batch.CodeConfiguration).
+		says("table prices").says("changes.jsonl").says("under a new name")
+
+	p.write("p.sql", original+"\nCREATE TABLE latest (k text PRIMARY KEY, n int) "+input+");"+view)
+	p.edit("FROM prices", "FROM latest")
+	p.run().fails(batch.CodePlanChanged).follow("migrate").succeeds()
+	p.continuesWith("a,10")
+}
+
+func TestAFillOverFilesInByteOrderIsRefusedInGo(t *testing.T) {
+	t.Parallel()
+	type price struct {
+		K string
+		N int64
+	}
+	p := projectInGo(t)
+	files := file.Paths(p.path("export.jsonl"), p.path("changes.jsonl"))
+	byKey := func(v price) string { return v.K }
+	amount := func(v price) int64 { return v.N }
+	prices := engine.From(p.rewrite(), "prices", files.OrderByName(), codec.JSON[price]())
+	engine.Aggregate(engine.GroupBy(prices, byKey, "k"), "totals", agg.SumOf("n", amount))
+	p.writeExportAndChanges()
+	p.continuesWith("a,19")
+	prices = engine.From(p.rewrite(), "prices", files, codec.JSON[price]())
+	engine.Aggregate(engine.GroupBy(prices, byKey, "k"), "totals", agg.LastOf("n", amount))
+	p.command("migrate", "--rebuild", "all").fails(batch.CodeConfiguration).says("changes.jsonl").follow("run").succeeds()
+	p.continuesWith("a,10")
+}
+
+func TestAFillAcceptsFilesThatWereAppliedOnArrival(t *testing.T) {
+	t.Parallel()
+	p := newProject(t, "p.sql", countedExports)
+	p.export(9)
+	p.continuesWith("a,9")
+	p.export(10)
+	p.continuesWith("a,19")
+	p.write("in/export-9.jsonl", `{"k":"a","n":9}`+"\n"+`{"k":"b","n":1}`+"\n")
+	p.continuesWith("a,19 b,1")
+	p.edit("k text,", "k text PRIMARY KEY,")
+	p.command("migrate", "--rebuild", "all").succeeds()
+	p.continuesWith("a,10 b,1")
+}
+
 func TestRemediesForConfigurationWithAnUnclearOrderOfFiles(t *testing.T) {
 	t.Parallel()
 	for remedy, want := range map[string]string{

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/connect/debezium"
 	"github.com/tridentd/tridentd/connect/kafka"
@@ -140,4 +141,112 @@ func TestTheLaterTimestampWinsBetweenTopics(t *testing.T) {
 	}
 	j.Run(0)
 	j.Holds("prices", "jam,10", "tea,12")
+}
+
+const countedPrices = `pipeline: shop
+connections: {kafka: {brokers: BROKERS}}
+batch: {max_records: %d}
+%s
+sources:
+  records: {kafka: {topics: [%s], group: off}, decode: json, types: {item: string, price: int}}
+streams:
+  counts: {from: records, steps: [{group_by: [item]}, {aggregate: {n: count()}}]}
+`
+
+const addedLastPrices = "  prices: {from: records, steps: [{group_by: [item]}, {aggregate: {price: last(price)}}]}"
+
+func TestAFillIsRefusedIfMovedKeysWereNotMerged(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		size   int
+		ledger string
+		flags  []string
+	}{
+		"one batch":      {size: 1000},
+		"small batches":  {size: 1},
+		"trimmed ledger": {size: 1, ledger: "ledger: {retention: {age: 0s, batches: 2}}", flags: []string{"--from-input"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := e2e.FakeBrokers(t)
+			want := sendGrown(b)
+			j := e2e.NewJob(t, b, fmt.Sprintf(countedPrices, c.size, c.ledger, "prices"))
+			j.Run(0)
+			j.Add(addedLastPrices)
+			j.FailsWith(batch.CodeConfiguration, append([]string{"migrate", "--backfill", "prices"}, c.flags...)...).
+				Says("the order of the records of source records", "under a new name")
+
+			j.Replace("streams:", "  again: {kafka: {topics: [prices], group: off}, decode: json, types: {item: string, price: int}}\nstreams:")
+			j.Replace("prices: {from: records", "prices: {from: again")
+			j.Run(0)
+			j.Holds("prices", want...)
+		})
+	}
+}
+
+func TestAFillIsRefusedIfAnExportWasReadAfterItsChanges(t *testing.T) {
+	t.Parallel()
+	b := e2e.FakeBrokers(t)
+	b.Topic("prices", 1)
+	b.Topic("snapshot", 1)
+	old := priced("tea", 10, 0, time.Now().Add(-time.Hour))
+	old.Topic = "snapshot"
+	old.Key = nil
+	b.Send(old, priced("tea", 12, 0, time.Now()))
+	j := e2e.NewJob(t, b, fmt.Sprintf(countedPrices, 1000, "", "prices, snapshot"))
+	j.Run(0)
+	j.Add(addedLastPrices)
+	j.FailsWith(batch.CodeConfiguration, "migrate", "--backfill", "prices").
+		Says("records/prices-0 before earlier records of records/snapshot-0")
+}
+
+func TestAFillAcceptsBatchesThatWereMerged(t *testing.T) {
+	t.Parallel()
+	for _, size := range []int{2, 1000} {
+		b := e2e.FakeBrokers(t)
+		want := sendGrown(b)
+		j := e2e.NewJob(t, b, fmt.Sprintf(lastPricesInYAML, size))
+		j.Run(0)
+		j.Add("  again: {from: records, steps: [{group_by: [item]}, {aggregate: {latest: last(price)}}]}")
+		j.Succeeds("migrate", "--backfill", "again")
+		j.Holds("again", want...)
+	}
+}
+
+func TestAFillAcceptsKeysThatHaveNotMoved(t *testing.T) {
+	t.Parallel()
+	b := e2e.FakeBrokers(t)
+	b.Topic("prices", 2)
+	now := time.Now()
+	b.Send(priced("jam", 10, 1, now.Add(-time.Hour)), priced("jam", 11, 1, now), priced("tea", 12, 0, now))
+	j := e2e.NewJob(t, b, fmt.Sprintf(countedPrices, 1000, "", "prices"))
+	j.Run(0)
+	j.Add(addedLastPrices)
+	j.Succeeds("migrate", "--backfill", "prices")
+	j.Holds("prices", "jam,11", "tea,12")
+}
+
+func TestAFillThatNeedsNoOrderAcceptsMovedKeys(t *testing.T) {
+	t.Parallel()
+	b := e2e.FakeBrokers(t)
+	want := sendGrown(b)
+	j := e2e.NewJob(t, b, fmt.Sprintf(countedPrices, 1000, "", "prices"))
+	j.Run(0)
+	j.Add(addedLastPrices)
+	j.Succeeds("migrate", "--start-empty", "prices")
+	j.Add("  highest: {from: records, steps: [{group_by: [item]}, {aggregate: {price: max(price)}}]}")
+	j.Succeeds("migrate", "--backfill", "highest")
+	j.Holds("highest", want...)
+}
+
+func TestATableIsFilledByTheTimestampsOfMovedKeys(t *testing.T) {
+	t.Parallel()
+	b := e2e.FakeBrokers(t)
+	want := sendGrown(b)
+	j := sqlOfPrices(t, b, 1000, `CREATE TABLE prices (item text, price int) WITH (connector = 'kafka', topics = 'prices', format = 'json');
+CREATE MATERIALIZED VIEW total AS SELECT count(*) AS n FROM prices;`)
+	j.Run(0)
+	j.Replace("item text,", "item text PRIMARY KEY,")
+	j.Succeeds("migrate", "--rebuild", "all")
+	j.Holds("prices", want...)
 }
