@@ -107,7 +107,7 @@ func (e *Emitter) mergeInputs(ranges []batch.Range) (inputs []input, begins map[
 	now := e.now()
 	begins = map[string]int64{}
 	first, last := now.UnixMilli(), int64(0)
-	for _, p := range e.sorted {
+	for n, p := range e.sorted {
 		p.mu.Lock()
 		in := input{p: p, Range: batch.Range{Partition: p.id, Start: p.buf.planned, End: p.buf.planned}}
 		if i, found := slices.BinarySearchFunc(ranges, p.id, batch.Range.Compare); found {
@@ -120,7 +120,9 @@ func (e *Emitter) mergeInputs(ranges []batch.Range) (inputs []input, begins map[
 		if in.Start < end {
 			p.awaitsFirstRecord = false
 		}
-		if p.firstTimestamp > 0 && !p.awaitsFirstRecord {
+		// A topic grows at its end, so an empty last partition may be new, and keys may have moved among the others.
+		isLast := n+1 == len(e.sorted) || e.sorted[n+1].id.Topic != p.id.Topic
+		if p.firstTimestamp > 0 && (!p.awaitsFirstRecord || isLast) {
 			first = min(first, p.firstTimestamp)
 			last = max(last, p.firstTimestamp)
 		}

@@ -199,11 +199,20 @@ func TestKeysMoveBetweenOldPartitionsWhileTheNewOneIsEmpty(t *testing.T) {
 	}
 }
 
-func TestAnEmptyPartitionStartsNoMerge(t *testing.T) {
+func TestKeysHaveMovedBeforeTheFirstRunWhileTheNewPartitionIsEmpty(t *testing.T) {
+	t.Parallel()
+	c := fakeCluster(t, kfake.SeedTopics(3, "t"))
+	c.send(c.cl, keyedAt("t", 0, 1, 0), keyedAt("t", 1, 2, 0), keyedAt("t", 1, 3, 5000), keyedAt("t", 0, 3, 5001))
+	reader := newConsumer()
+	reader.start(t, c.config("t"), whole)
+	reader.readInOrder(4, 1)
+}
+
+func TestAnEmptyPartitionInTheMiddleStartsNoMerge(t *testing.T) {
 	t.Parallel()
 	c, _ := three(t, "t")
 	for second := range 20 {
-		c.send(c.cl, keyedAt("t", second%2, second%2, second))
+		c.send(c.cl, keyedAt("t", second%2*2, second%2, second))
 	}
 	reader := newConsumer()
 	for _, records := range []int{16, 20} { // the first run, and a further one
@@ -215,7 +224,7 @@ func TestAnEmptyPartitionStartsNoMerge(t *testing.T) {
 	}
 
 	reader.close()
-	c.breakBroker(1)
+	c.breakBroker(2)
 	now := keyedAt("t", 0, 0, 0)
 	now.Timestamp = time.Now()
 	c.send(c.cl, now)

@@ -40,7 +40,7 @@ type partition struct {
 	hasListedFirst bool
 	// isAdded says that this run has discovered it, and that it did not exist at the source's first start.
 	isAdded bool
-	// awaitsFirstRecord says that it is empty and not added, so that it is no sign that its topic has grown.
+	// awaitsFirstRecord says that it is empty and not added. It is then no sign of growth, unless it is its topic's last.
 	awaitsFirstRecord bool
 
 	leader      int32 // broker id, -1 while there is none
