@@ -55,6 +55,7 @@ func (s Source) Survey(ctx context.Context, id string, framing emitter.Framing, 
 		}
 		found.IsFile = true
 		found.Turn = f.turn
+		found.AnyOrder = s.onArrival
 		if info, err := os.Stat(f.path); err == nil && info.Size() > 0 {
 			found.Modified = info.ModTime()
 		}

@@ -19,7 +19,10 @@ import (
 // planned without such a result, so it is refused if it needs an order that they do not have.
 
 // misorderError says that one partition is applied before earlier records of another.
-type misorderError struct{ later, earlier batch.Partition }
+type misorderError struct {
+	later, earlier batch.Partition
+	areFiles       bool
+}
 
 func (e *misorderError) Error() string {
 	return fmt.Sprintf("it would apply %s before earlier records of %s", e.later, e.earlier)
@@ -30,6 +33,15 @@ var remedyMisorder = phrase.Of("the store is unchanged: keep %s, add a copy of i
 	"and compute them again, %s",
 	phrase.ByLanguage{YAML: "that source and a stream that reads it", SQL: "that table"},
 	cmdline.StartEmpty.Placeholder("STATE"), cmdline.StartOver)
+
+// remedy returns the advice for the error.
+func (e *misorderError) remedy() phrase.Phrase {
+	if !e.areFiles {
+		return remedyMisorder
+	}
+	anyOrder := phrase.Option("order", "arrival").Where("under file").InGo("file.Source.OrderByArrival")
+	return phrase.Of("%s; if no key is in several files, %s instead", remedyMisorder, phrase.Set(anyOrder))
+}
 
 // orderedSources returns the sources on whose order the results of a fill depend. It returns none if the same plan has
 // planned all batches, and so has given them the best order that it can.
@@ -68,7 +80,7 @@ func (f *Filler) checkOrder(ctx context.Context) error {
 		isSettled, err := f.r.checkOrderOf(ctx, s)
 		if wrong, ok := errors.AsType[*misorderError](err); ok {
 			cause := phrase.Errorf("the fill depends on the order of the records of %s, but %w", phrase.Source(s.ID), wrong)
-			return phrase.NewError(batch.Permanent, batch.CodeConfiguration, "replay", cause, remedyMisorder)
+			return phrase.NewError(batch.Permanent, batch.CodeConfiguration, "replay", cause, wrong.remedy())
 		}
 		if err != nil && !isLoss(batch.CodeOf(err)) { // the fill itself reports lost input
 			return fmt.Errorf("source %s: %w", s.ID, err)

@@ -2,7 +2,6 @@ package replay
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
@@ -17,10 +16,10 @@ type orderedFile struct {
 	waitsSince         int       // how many files had been begun when it joined
 }
 
-// checkFileOrder looks for a file that has gone before another one only because of its lower name. A file that has
+// checkFileOrder looks for a file that has gone before waiting records which it should follow. A file that has
 // arrived later, or has been appended to, is in order, because a run applies it on arrival too.
 func (r *run) checkFileOrder(ctx context.Context, all []emitter.Survey) (isSettled bool, _ error) {
-	if slices.IsSortedFunc(all, func(a, b emitter.Survey) int { return a.Turn - b.Turn }) {
+	if len(all) < 2 || all[0].AnyOrder {
 		return true, nil
 	}
 	files := map[batch.Partition]*orderedFile{}
@@ -93,8 +92,8 @@ func (o *fileOrder) check(f *orderedFile) error {
 	}
 	for _, other := range o.begun[f.waitsSince:] {
 		hasWaited := !f.isBegun || f.Modified.Before(other.joined)
-		if other.Turn > f.Turn && hasWaited && other.Compare(f.Partition) < 0 {
-			return &misorderError{later: other.Partition, earlier: f.Partition}
+		if other.Turn > f.Turn && hasWaited {
+			return &misorderError{later: other.Partition, earlier: f.Partition, areFiles: true}
 		}
 	}
 	return nil

@@ -222,6 +222,24 @@ func TestAFillOverFilesInByteOrderIsRefusedInGo(t *testing.T) {
 	p.continuesWith("a,10")
 }
 
+func TestAFillIsRefusedAfterFilesWereReadConcurrently(t *testing.T) {
+	t.Parallel()
+	p := newProject(t, "p.sql", "SET batch.max_records = 1;\n"+countedExports)
+	p.write("in/export-1.jsonl", `{"k":"a","n":1}`+"\n"+`{"k":"b","n":1}`+"\n"+`{"k":"c","n":1}`+"\n")
+	p.write("in/export-2.jsonl", `{"k":"d","n":2}`+"\n")
+	earlier := time.Now().Add(-time.Minute) // a file's time must be before that of the batch that finds it
+	if err := os.Chtimes(p.path("in/export-1.jsonl"), earlier, earlier); err != nil {
+		t.Fatal(err)
+	}
+	p.continuesWith("a,1 b,1 c,1 d,2")
+	p.edit("k text,", "k text PRIMARY KEY,")
+	p.command("migrate", "--rebuild", "all").fails(batch.CodeConfiguration).says("export-2.jsonl").says("order = 'arrival'")
+
+	p.edit("format = 'json'", "format = 'json', order = 'arrival'")
+	p.command("migrate", "--rebuild", "all").succeeds()
+	p.continuesWith("a,1 b,1 c,1 d,2")
+}
+
 func TestAFillAcceptsFilesThatWereAppliedOnArrival(t *testing.T) {
 	t.Parallel()
 	p := newProject(t, "p.sql", countedExports)
