@@ -95,6 +95,9 @@ func (rc *rec) rejectLate(step string, mark plan.Watermark, cause string) {
 // notePartlyLate reports the current value, which has missed the sliding window that begins at start, but counts in a
 // later one.
 func (rc *rec) notePartlyLate(step string, mark plan.Watermark, start int64) {
+	if !rc.tc.Silent {
+		rc.tc.Warn(plan.PartlyLateWarning(step))
+	}
 	delay := mark.Delay(rc.time)
 	if !rc.tc.ExtendsPartlyLate(delay) {
 		return

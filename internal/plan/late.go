@@ -56,6 +56,16 @@ func (tc *TaskContext) NotePartlyLate(r *Rejected) {
 	}
 }
 
+// PartlyLateWarning counts one row that has missed some of the sliding windows of a step. Such a row is not rejected.
+func PartlyLateWarning(step string) Warning {
+	return Warning{
+		Subject: step + ", partly late rows",
+		Text:    "rows have missed the earlier of their sliding windows, which had closed, and count only in the later ones",
+		Remedy:  "raise the lateness of their source, or give the windows an allowed lateness",
+		Count:   1,
+	}
+}
+
 // Closed reports whether a tumbling or sliding window that ends at end has closed. A row is late if all its windows
 // have.
 func (w Watermark) Closed(end int64) bool { return end <= int64(w) }

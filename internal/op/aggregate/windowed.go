@@ -131,6 +131,7 @@ func (o *windowed) noteMissed(c *plan.KeyContext, start int64) {
 	delay := o.late.mark(c).Delay(o.window.End(start) - min(o.window.Slide, int64(time.Second)))
 	cause := fmt.Sprintf("a row was added, changed or removed after its window that began at %s had closed: watermark %s",
 		plan.TimeText(start), o.late.markText(c))
+	c.Warn(plan.PartlyLateWarning(o.late.step))
 	c.NotePartlyLate(&plan.Rejected{Kind: plan.RejectLate, Step: o.late.step, Cause: cause, Delay: delay})
 }
 

@@ -44,6 +44,9 @@ func (t *task) rejectLate(record int32, step string, delay time.Duration, cause 
 // notePartlyLate reports a row with the event time at, which has missed the sliding window that begins at start, but
 // counts in a later one.
 func (t *task) notePartlyLate(record int32, step string, mark plan.Watermark, start, at int64) {
+	if !t.tc.Silent {
+		t.tc.Warn(plan.PartlyLateWarning(step))
+	}
 	delay := mark.Delay(at)
 	if !t.tc.ExtendsPartlyLate(delay) {
 		return

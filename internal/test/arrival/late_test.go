@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/tridentd/tridentd/admin"
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/codec"
@@ -199,6 +201,19 @@ CREATE MATERIALIZED VIEW hours WITH (emit = 'final') AS SELECT window_start, `+c
 			})
 		}
 	}
+}
+
+func TestRowsThatMissSomeOfTheirWindowsAreReported(t *testing.T) {
+	j := newJob(t, fileTable("orders", "timestamptz", "")+`CREATE MATERIALIZED VIEW hours AS
+  SELECT window_start, count(*) FROM orders, hop(at, interval '30 minutes', interval '1 hour') GROUP BY 1;`)
+	j.add("orders", rowAt("k", "12:10"))
+	j.run()
+	j.add("orders", rowAt("k", "11:50"))
+	var log strings.Builder
+	options := engine.Options{DataDir: j.dir, UntilCaughtUp: true, Logger: hclog.New(&hclog.LoggerOptions{Output: &log})}
+	must(0, engine.Run(t.Context(), engine.Wrap(j.target().Plan), options))
+	expectText(t, "the log", log.String(), "have missed the earlier of their sliding windows")
+	j.expectRows(compute.RejectedState, 0)
 }
 
 func TestAnAllowedLatenessExtendsTheHistoryOfATable(t *testing.T) {
