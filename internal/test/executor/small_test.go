@@ -165,6 +165,7 @@ func goShape(tb testing.TB, others int) *plan.Plan {
 type stepper struct {
 	tb testing.TB
 	*exec.Executor
+	db      *pebblestate.DB
 	topics  map[string]*topic
 	next    batch.Txid
 	attempt uint32
@@ -183,7 +184,7 @@ func newStepper(tb testing.TB, pl *plan.Plan, now func() time.Time, adjust ...fu
 	if err != nil {
 		tb.Fatal(err)
 	}
-	s := &stepper{tb: tb, topics: map[string]*topic{}, next: 1}
+	s := &stepper{tb: tb, db: db, topics: map[string]*topic{}, next: 1}
 	for _, src := range pl.Sources {
 		s.topics[src.ID] = newTopic()
 		s.topics[src.ID].add(0)

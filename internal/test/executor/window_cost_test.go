@@ -95,6 +95,11 @@ CREATE MATERIALIZED VIEW counts `+l.view), frozenClock)
 	for _, at := range l.future {
 		click(0, at)
 	}
+	runBatch()
+	// Pebble sorts the range deletions of its memtable again after each new one. The flush gives all loads the same number.
+	if err := s.db.Flush(tb.Context()); err != nil {
+		tb.Fatal(err)
+	}
 	for range 60 {
 		runBatch()
 	}
