@@ -54,4 +54,4 @@ tests:
           payments: [{cur: X, at: "2025-02-01T00:00:00Z"}, {cur: X, at: "2024-12-01T00:00:00Z"}]
         expect:
           states: {total: [{rates: [0, 2, 3, 0, 0]}]}
-          rejected: [{kind: late, cause: "lies before the watermark 2025-01-06"}]
+          rejected: [{kind: late, cause: "the table's history starts at 2024-12-27"}]
