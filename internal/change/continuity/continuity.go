@@ -92,7 +92,7 @@ func (c *comparison) operators(was, is rel.Operator) (k plan.Continuation, ok bo
 		k, ok = c.view(was.(*rel.View), is)
 	case *rel.Aggregate:
 		k, ok = c.aggregate(was.(*rel.Aggregate), is)
-		ok = ok && c.sameKeys(was, is)
+		ok = ok && c.sameKeys(was, is) && !repeatsEndedWindows(was.(*rel.Aggregate), is)
 	default:
 		ok = c.sameKeys(was, is) && slices.EqualFunc(c.was.storedBy(was), c.is.storedBy(is), storedAlike)
 		if ok {
@@ -109,6 +109,12 @@ func (c *comparison) operators(was, is rel.Operator) (k plan.Continuation, ok bo
 	k.RejectsLess = c.rejectsLess(was, is)
 	k.SameInput, k.HasWiderInput = c.sameUpdatingInput(was, is)
 	return k, ok
+}
+
+// repeatsEndedWindows reports whether the windows that are open only for an allowed lateness would be emitted once more,
+// as final results.
+func repeatsEndedWindows(was, is *rel.Aggregate) bool {
+	return was.Windows != nil && was.Windows.AllowedLateness > 0 && is.Emit.OnlyClosed()
 }
 
 func (c *comparison) sameKeys(was, is rel.Operator) bool {

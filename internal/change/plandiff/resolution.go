@@ -214,7 +214,7 @@ func (r *Resolution) Accepted() (owners []string) {
 			}
 		}
 	}
-	return owners
+	return append(owners, r.Shortened...) // they may have counted rows that are now too late
 }
 
 // IsUnchanged reports whether a stored state keeps its name, its types and all steps before it.

@@ -182,3 +182,46 @@ func TestALongerAllowedLatenessNeedsARebuild(t *testing.T) {
 		}
 	}
 }
+
+// A window that has ended but not closed would be emitted again, now as a final result.
+func TestWindowsWithAnAllowedLatenessBecomeFinal(t *testing.T) {
+	const query = " AS SELECT k, window_start, sum(id) AS total FROM invoices, tumble(at, interval '1 hour') GROUP BY 1, 2;"
+	start := func(t *testing.T, target string) *site {
+		s := newSite(t)
+		s.name, s.text = "billing.sql", sqlSources+target+query
+		s.send(input{"invoices": {event{1, "a", minute(10)}, event{2, "b", minute(70)}}})
+		s.send(input{"invoices": {event{4, "b", minute(80)}}})
+		return s
+	}
+	t.Run("view", func(t *testing.T) {
+		s := start(t, "CREATE MATERIALIZED VIEW totals WITH (allowed_lateness = '5h')")
+		s.check(s.migrate(sqlSources + "CREATE MATERIALIZED VIEW totals WITH (emit = 'final')" + query))
+		s.send(input{"invoices": {event{8, "c", minute(200)}}})
+		s.expect("the view", s.query("SELECT k || total FROM totals"), "a1", "b6")
+	})
+	t.Run("sink", func(t *testing.T) {
+		const sink = "CREATE TABLE results WITH (connector = 'file', dir = 'results'"
+		s := start(t, sink+", changes.op = 'op', allowed_lateness = '5h')")
+		s.refuses(s.migrate(sqlSources+sink+")"+query, "--accept"), "may get results twice")
+	})
+}
+
+// A replay under the shorter lateness would reject the row that has corrected the window.
+func TestAFillAfterAShorterAllowedLatenessNeedsADecision(t *testing.T) {
+	const total = "CREATE MATERIALIZED VIEW hours AS SELECT window_start, sum(total) AS total FROM totals GROUP BY 1;"
+	version := func(lateness string) string {
+		return lateSQL(lateShapes["tumbling"].sql, "sum(id)", "allowed_lateness = '"+lateness+"'")
+	}
+	for name, edits := range map[string][]string{"the same edit": nil, "a later edit": {version("10m")}} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t)
+			s.name, s.text = "billing.sql", version("5h")
+			s.send(input{"invoices": {event{1, "a", minute(10)}, event{2, "b", minute(130)}}})
+			s.send(input{"invoices": {event{4, "a", minute(20)}}})
+			for _, text := range edits {
+				s.check(s.migrate(text, "--accept"))
+			}
+			s.refuses(s.migrate(version("10m")+total, "--accept"), "a replay does not reproduce")
+		})
+	}
+}
