@@ -224,11 +224,11 @@ func joinInTime[K comparable, A, B, R any](
 		}
 		left, errLeft := decodeSide(wireA, joined.Has[0], joined.Rows[0])
 		right, errRight := decodeSide(wireB, joined.Has[1], joined.Rows[1])
-		from, errOrigin := decodeOrigin(joined.Behind)
+		from, errOrigin := decodeOrigin(joined.LateOrigin)
 		var r R
 		if err = cmp.Or(errLeft, errRight, errOrigin); err == nil && t.call(func() { r = j.f(left, right) }) {
 			t.rc.from = from
-			emitTimed(&t.rowsTask, r, joined.Time, joined.Behind != nil)
+			emitTimed(&t.rowsTask, r, joined.Time, joined.LateOrigin != nil)
 			t.rc.from = nil
 		}
 		return err

@@ -32,13 +32,16 @@ var hasUpdates = &algebra.Search{Matches: func(n *node) bool { return n.Updates 
 
 func showOpenWindows(n *node, panes algebra.Panes) *node {
 	n = n.On(slices.Clone(n.In)...)
-	switch {
-	case n.IsStep(), n.Op == algebra.Union:
+	if n.IsStep() || n.Op == algebra.Union {
 		for i, in := range n.In {
 			n.In[i] = showOpenWindows(in, panes)
 		}
-	case mayFollow(n, panes) && follow(n, panes):
-	case hasWindows(n):
+		return n
+	}
+	if mayFollow(n, panes) && tryTakeUpdates(n, panes) {
+		return n
+	}
+	if hasWindows(n) {
 		n.ShowsOpen = true
 		n.Panes = panes
 	}
@@ -54,14 +57,14 @@ func mayFollow(n *node, panes algebra.Panes) bool {
 	return n.Op == algebra.Rank && n.Closes != nil
 }
 
-// follow makes an operator take the updates of its input, and close when that does. It returns false if the input has
-// none. The panes of a query apply to its last aggregate.
-func follow(n *node, panes algebra.Panes) bool {
-	earlier := panes
+// tryTakeUpdates makes an operator take the updates of its input, and close when that does. It returns false if the input
+// has none. The panes of a query apply to its last aggregate.
+func tryTakeUpdates(n *node, panes algebra.Panes) bool {
+	inputPanes := panes
 	if n.Op == algebra.Aggregate {
-		earlier.EarlyInterval = 0
+		inputPanes.EarlyInterval = 0
 	}
-	in := showOpenWindows(n.In[0], earlier)
+	in := showOpenWindows(n.In[0], inputPanes)
 	if !ShowsOpenWindows(in) {
 		return false
 	}
@@ -191,10 +194,12 @@ func checkRowsOfWindows(n *node, above []*node, hasOption bool) error {
 
 // groupsByWindows reports whether a tree has a GROUP BY of windows outside the materialized views that it reads.
 func groupsByWindows(root *node) bool {
-	return ownsNode(root, func(n *node) bool { return hasWindows(n) && n.Written != nil && n.Written.Kind == algebra.GroupBy })
+	isGroupBy := func(n *node) bool { return hasWindows(n) && n.Written != nil && n.Written.Kind == algebra.GroupBy }
+	return containsOutsideViews(root, isGroupBy)
 }
 
-// ownsNode reports whether a tree has a node that matches, outside the materialized views that it reads.
-func ownsNode(n *node, matches func(*node) bool) bool {
-	return matches(n) || !n.IsInput() && slices.ContainsFunc(n.In, func(in *node) bool { return ownsNode(in, matches) })
+// containsOutsideViews reports whether a tree has a node that matches, outside the materialized views that it reads.
+func containsOutsideViews(n *node, matches func(*node) bool) bool {
+	contains := func(in *node) bool { return containsOutsideViews(in, matches) }
+	return matches(n) || !n.IsInput() && slices.ContainsFunc(n.In, contains)
 }

@@ -221,7 +221,7 @@ type Retractor struct {
 	Slot      int         // the index of its exchange
 	Producers []*Operator // sorted by name
 	OfEvents  bool        // the operator is a rel.Events
-	Forgets   bool        // the operator has rel.Exchange.Forgets, or see rel.Deriver.FollowsWindows
+	Forgets   bool        // the operator drops rows when they expire or their window closes
 }
 
 // Cut returns the stages of a valid plan.

@@ -108,7 +108,7 @@ func (o *sessions) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byt
 	}
 	o.changed.Restart(c.Index)
 	defer o.changed.Restart(c.Index)
-	for _, step := range [...]func() error{o.apply, o.publish, o.sendOwed, o.announce, o.close} {
+	for _, step := range [...]func() error{o.apply, o.publish, o.sendUnsent, o.announce, o.close} {
 		if err := step(); err != nil {
 			return nil, false, accum.Failure(key, "aggregate", err)
 		}
@@ -429,13 +429,13 @@ func (o *sessions) publish() error {
 	return nil
 }
 
-// sendOwed emits the sessions for which keyedwindow.Timings.IsOwed is true.
-func (o *sessions) sendOwed() error {
-	if !o.timings.MayOwe() {
+// sendUnsent emits the sessions for which keyedwindow.Timings.IsUnsent is true.
+func (o *sessions) sendUnsent() error {
+	if !o.timings.MayHaveUnsent() {
 		return nil
 	}
 	for s, ok := o.firstEndingAfter(o.timings.NextEnd - 1); ok; s, ok = o.firstEndingAfter(s.end) {
-		if !o.timings.IsOwed(s.end) {
+		if !o.timings.IsUnsent(s.end) {
 			continue
 		}
 		if err := o.result(keyedwindow.Update, 0, s); err != nil {

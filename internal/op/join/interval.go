@@ -170,13 +170,13 @@ type Match struct {
 	Has  [2]bool
 	Rows [2][]byte
 	Time int64
-	// Behind is that of AppendDelta for one of the rows. If it is nil, the result cannot be late.
-	Behind []byte
+	// LateOrigin locates the record of a row that has arrived behind the watermark. If it is nil, the result cannot be late.
+	LateOrigin []byte
 }
 
 func (j *Match) append(dst []byte) []byte {
 	var flags byte
-	if j.Behind != nil {
+	if j.LateOrigin != nil {
 		flags = matchIsBehind
 	}
 	for side, has := range j.Has {
@@ -185,8 +185,8 @@ func (j *Match) append(dst []byte) []byte {
 		}
 	}
 	dst = binary.AppendVarint(append(dst, flags), j.Time)
-	if j.Behind != nil {
-		dst = enc.AppendBytes(dst, j.Behind)
+	if j.LateOrigin != nil {
+		dst = enc.AppendBytes(dst, j.LateOrigin)
 	}
 	dst = enc.AppendBytes(dst, j.Rows[0])
 	return append(dst, j.Rows[1]...)
@@ -198,7 +198,7 @@ func ReadMatch(b []byte) (j Match, err error) {
 	flags := r.Byte()
 	j.Time = r.Varint()
 	if flags&matchIsBehind != 0 {
-		j.Behind = r.Bytes()
+		j.LateOrigin = r.Bytes()
 	}
 	j.Rows[0] = r.Bytes()
 	j.Rows[1] = r.Rest()
@@ -333,9 +333,9 @@ func (o *Interval) match(c *plan.KeyContext) error {
 // pair brings together two rows whose times match.
 func (o *Interval) pair(c *plan.KeyContext, r, s *joinRow) error {
 	c.Meter.Examine(1)
-	j := Match{Has: [2]bool{true, true}, Time: max(r.time, s.time), Behind: r.behind}
-	if j.Behind == nil {
-		j.Behind = s.behind
+	j := Match{Has: [2]bool{true, true}, Time: max(r.time, s.time), LateOrigin: r.behind}
+	if j.LateOrigin == nil {
+		j.LateOrigin = s.behind
 	}
 	j.Rows[r.side], j.Rows[s.side] = r.wire, s.wire
 	if o.condition != nil {
@@ -352,7 +352,7 @@ func (o *Interval) pair(c *plan.KeyContext, r, s *joinRow) error {
 }
 
 func (o *Interval) send(c *plan.KeyContext, j *Match) error {
-	if c.Pairs.Emit != nil && j.Behind == nil {
+	if c.Pairs.Emit != nil && j.LateOrigin == nil {
 		return c.Pairs.Emit(j.Rows[0], j.Rows[1], j.Time)
 	}
 	o.row = j.append(o.row[:0])

@@ -33,8 +33,8 @@ func (o *Session) dropTime(end int64) int64 { return opstate.Plus(o.closingTime(
 
 // announce emits the sessions that are due on time, and returns the earliest end of one that has not ended.
 func (o *Session) announce(c *plan.KeyContext, key []byte) (nextEnd int64, _ error) {
-	if o.timings.MayOwe() {
-		return math.MaxInt64, o.sendOwed(c, key)
+	if o.timings.MayHaveUnsent() {
+		return math.MaxInt64, o.sendUnsent(c, key)
 	}
 	if o.AllowedLateness == 0 || o.Emit&plan.EmitOnTime == 0 {
 		return math.MaxInt64, nil
@@ -53,10 +53,10 @@ func (o *Session) announce(c *plan.KeyContext, key []byte) (nextEnd int64, _ err
 	return math.MaxInt64, nil
 }
 
-// sendOwed emits the sessions for which Timings.IsOwed is true.
-func (o *Session) sendOwed(c *plan.KeyContext, key []byte) error {
+// sendUnsent emits the sessions for which Timings.IsUnsent is true.
+func (o *Session) sendUnsent(c *plan.KeyContext, key []byte) error {
 	for s := range o.spansFrom(o.timings.NextEnd) {
-		if !o.timings.IsOwed(s.end) {
+		if !o.timings.IsUnsent(s.end) {
 			continue
 		}
 		if err := o.sendStored(c, key, s, 0); err != nil {

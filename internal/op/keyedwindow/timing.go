@@ -51,7 +51,7 @@ func (t *Timings) Closes(end int64) bool { return opstate.Plus(end, t.lateness) 
 func (t *Timings) OfChange(end int64) (_ window.Timing, isSent bool) {
 	switch {
 	case t.emit&plan.EmitOnTime == 0:
-		if t.MayOwe() {
+		if t.MayHaveUnsent() {
 			t.noteChange(end)
 		}
 		return 0, true
@@ -72,15 +72,15 @@ func (t *Timings) noteChange(end int64) {
 	t.changed[end] = true
 }
 
-// MayOwe reports whether the operator emits each change, but has had an allowed lateness when it last processed the key.
+// MayHaveUnsent reports whether the operator emits each change, but has had an allowed lateness when it last processed the key.
 // The sessions from NextEnd on may then not have been emitted.
-func (t *Timings) MayOwe() bool {
+func (t *Timings) MayHaveUnsent() bool {
 	return t.emit&(plan.EmitUpdates|plan.EmitOnTime) == plan.EmitUpdates && t.NextEnd != math.MaxInt64
 }
 
-// IsOwed reports whether such a session needs an Update although it has not changed. OfChange must have been called for
+// IsUnsent reports whether such a session needs an Update although it has not changed. OfChange must have been called for
 // those that have.
-func (t *Timings) IsOwed(end int64) bool { return !t.changed[end] }
+func (t *Timings) IsUnsent(end int64) bool { return !t.changed[end] }
 
 // IsDue reports whether a session has ended in this batch, and gets an Update on time although it has not changed.
 // OfChange must have been called for those that have.

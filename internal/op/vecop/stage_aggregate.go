@@ -98,7 +98,7 @@ func (s *aggregateStage) withholds(key, cells []byte) bool {
 // when a source is added, so they remember its rows for as long as the aggregate does.
 func (s *aggregateStage) closed(key []byte) error {
 	forgetAt := s.t.tc.Batch.Time.UnixNano()
-	if s.fixed != nil && !s.fixed.ByBatch && !s.expires { // the others apply their own retention
+	if s.fixed != nil && !s.fixed.ByBatch && !s.expires { // readers that expire rows add the retention themselves
 		forgetAt += min(s.fixed.Retention, math.MaxInt64-max(forgetAt, 0))
 	}
 	return s.finalAt(key, forgetAt)

@@ -60,12 +60,12 @@ func (s *pairStage) Row(key, b []byte) error {
 			j.Rows[side] = nil
 		}
 	}
-	if err := s.splitBlock(j.Behind == nil); err != nil {
+	if err := s.splitBlock(j.LateOrigin == nil); err != nil {
 		return err
 	}
-	if j.Behind != nil && s.t.stage.CanBeLate {
+	if j.LateOrigin != nil && s.t.stage.CanBeLate {
 		var ref recordRef
-		if _, err := ref.Read(j.Behind); err != nil {
+		if _, err := ref.Read(j.LateOrigin); err != nil {
 			return s.malformed(key, err)
 		}
 		s.refs = append(s.refs, ref)

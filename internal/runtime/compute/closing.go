@@ -150,7 +150,7 @@ func (w *shardWorker) closeRange(ctx context.Context, keys KeySpan, own []state.
 		if rows, err = w.applyToClosing(rows, within(own, keys.From, to)); err != nil {
 			return err
 		}
-		if st := w.exchange.OwnState(); hasTimings(st) {
+		if st := w.exchange.OwnState(); marksClosingRows(st) {
 			w.markTimings(st, rows)
 		}
 		for i := range rows {
@@ -281,7 +281,7 @@ func (w *shardWorker) resolveOperands(rows, operands []state.Write) (_ []state.W
 func (w *shardWorker) sendClosed(all pieces) error {
 	w.frame.context.Final = true
 	emit := w.emit
-	if hasTimings(w.exchange.OwnState()) {
+	if marksClosingRows(w.exchange.OwnState()) {
 		emit = w.emitMarked
 	}
 	for rows, err := range all {

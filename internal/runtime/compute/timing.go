@@ -15,8 +15,8 @@ import (
 
 func emitsOnTime(st *plan.State) bool { return st != nil && st.Emit&plan.EmitOnTime != 0 }
 
-// hasTimings reports whether the rows of a state's closing windows go through markTimings.
-func hasTimings(st *plan.State) bool { return st.Emit&(plan.EmitUpdates|plan.EmitOnTime) != 0 }
+// marksClosingRows reports whether the rows of a state's closing windows go through markTimings.
+func marksClosingRows(st *plan.State) bool { return st.Emit&(plan.EmitUpdates|plan.EmitOnTime) != 0 }
 
 // findDue sets Closing and Unchanged for a state with plan.EmitOnTime. known has the windows before the batch,
 // and written has the windows for which the batch has deltas.

@@ -216,7 +216,7 @@ func (r *run) prepare(ctx context.Context, how *Filling, early []string) error {
 		}
 		renames.follow(&e)
 		if !e.Reset && (e.Plan != r.sum || upgrade.IsEarlier(e.Semantics)) {
-			r.hasForeignBatches = true
+			r.hasBatchesOfOtherPlan = true
 		}
 		if first == 0 && !e.Reset {
 			first = e.Txid

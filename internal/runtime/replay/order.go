@@ -47,7 +47,7 @@ func (e *misorderError) remedy() phrase.Phrase {
 // planned all batches, and so has given them the best order that it can.
 func (r *run) orderedSources(scope Scope) (all []*plan.Source) {
 	hasSynthetic := r.input != nil && r.input.batches() > 0
-	if !r.hasForeignBatches && !hasSynthetic {
+	if !r.hasBatchesOfOtherPlan && !hasSynthetic {
 		return nil
 	}
 	isComputed := func(exchange string) bool {
@@ -107,7 +107,7 @@ func (r *run) checkOrderOf(ctx context.Context, s *plan.Source) (isSettled bool,
 	}()
 	_, merges := reader.(emitter.Merging)
 	q := emitter.SurveyQuery{SkipsCounts: true}
-	if merges { // with a saved position, the start policy does not apply, so the oldest record is the first one
+	if merges { // a dummy position turns off the start policy, so that Oldest is the first record of the log
 		q = emitter.SurveyQuery{Oldest: true, Saved: []batch.Position{{Partition: batch.Partition{Source: s.ID}}}}
 	}
 	all, err := s.Survey(ctx, env, q)

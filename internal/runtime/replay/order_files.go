@@ -13,7 +13,7 @@ type orderedFile struct {
 	*emitter.Survey
 	hasJoined, isBegun bool
 	joined             time.Time // zero if that was before the ledger
-	waitsSince         int       // how many files had been begun when it joined
+	begunBeforeJoin    int       // how many files had been begun when it joined
 }
 
 // checkFileOrder looks for a file that has gone before waiting records which it should follow. A file that has
@@ -38,7 +38,7 @@ func (r *run) checkFileOrder(ctx context.Context, all []emitter.Survey) (isSettl
 		for _, p := range e.Joined {
 			if f := files[p.Partition]; f != nil {
 				f.hasJoined = true
-				f.waitsSince = len(order.begun)
+				f.begunBeforeJoin = len(order.begun)
 				if e.Txid > synthetic {
 					f.joined = e.Time
 				}
@@ -70,8 +70,8 @@ func (r *run) checkFileOrder(ctx context.Context, all []emitter.Survey) (isSettl
 
 // fileOrder lists files by their first ranges.
 type fileOrder struct {
-	begun    []*orderedFile
-	lastTurn int // the highest among them
+	begun       []*orderedFile
+	highestTurn int // the highest among them
 }
 
 // apply takes the next range, which is of f.
@@ -80,17 +80,17 @@ func (o *fileOrder) apply(f *orderedFile) error {
 	if !f.isBegun {
 		f.isBegun = true
 		o.begun = append(o.begun, f)
-		o.lastTurn = max(o.lastTurn, f.Turn)
+		o.highestTurn = max(o.highestTurn, f.Turn)
 	}
 	return err
 }
 
 // check returns a *misorderError if the next records of f have been overtaken while they waited.
 func (o *fileOrder) check(f *orderedFile) error {
-	if f.Turn >= o.lastTurn {
+	if f.Turn >= o.highestTurn {
 		return nil
 	}
-	for _, other := range o.begun[f.waitsSince:] {
+	for _, other := range o.begun[f.begunBeforeJoin:] {
 		hasWaited := !f.isBegun || f.Modified.Before(other.joined)
 		if other.Turn > f.Turn && hasWaited {
 			return &misorderError{later: other.Partition, earlier: f.Partition, areFiles: true}

@@ -27,14 +27,14 @@ const (
 // keyOrder follows the records of an emitter.Merging in the order in which they are applied. Its times are timestamps in
 // milliseconds.
 type keyOrder struct {
-	lanes   map[batch.Partition]*lane
-	pending map[*lane]bool   // those that may have further records from before until
-	until   int64            // when a run would stop merging
-	begins  map[string]int64 // the first time of each topic
-	topic   sighting         // the beginning of the youngest topic that has been applied
-	keys    map[uint64]sighting
-	// ignored has the bits of a hash that exclude a key. It is zero unless there are too many keys to compare them all.
-	ignored uint64
+	lanes       map[batch.Partition]*lane
+	pending     map[*lane]bool   // those that may have further records from before until
+	until       int64            // when a run would stop merging
+	begins      map[string]int64 // the first time of each topic
+	newestTopic sighting         // the beginning of the youngest topic that has been applied
+	keys        map[uint64]sighting
+	// sampleMask has the bits of a hash that exclude a key. It is zero unless there are too many keys to compare them all.
+	sampleMask uint64
 }
 
 // lane is the progress in one partition.
@@ -123,7 +123,7 @@ func (o *keyOrder) apply(ctx context.Context, reader emitter.Emitter, e *txstate
 			continue
 		case e.Reset && g.End < g.Start: // the user has chosen to read old records again
 			clear(o.keys)
-			o.topic = sighting{}
+			o.newestTopic = sighting{}
 			o.pending[l] = true
 			l.reached = l.Oldest.UnixMilli()
 		case !e.Reset && len(o.pending) > 0:
@@ -177,16 +177,16 @@ func (o *keyOrder) compare(l *lane, r *batch.Record, isApplied bool) error {
 	case l.reached > o.until:
 	case seen.time > l.reached:
 		return &misorderError{later: seen.lane.Partition, earlier: l.Partition}
-	case o.topic.time > l.reached: // keys are ignored, because two topics can encode them differently
-		return &misorderError{later: o.topic.lane.Partition, earlier: l.Partition}
+	case o.newestTopic.time > l.reached: // keys are ignored, because two topics can encode them differently
+		return &misorderError{later: o.newestTopic.lane.Partition, earlier: l.Partition}
 	}
 	if !isApplied {
 		return nil
 	}
-	if begins := o.begins[l.Topic]; begins > o.topic.time {
-		o.topic = sighting{begins, l}
+	if begins := o.begins[l.Topic]; begins > o.newestTopic.time {
+		o.newestTopic = sighting{begins, l}
 	}
-	if len(r.Key) > 0 && key&o.ignored == 0 && r.Timestamp > seen.time {
+	if len(r.Key) > 0 && key&o.sampleMask == 0 && r.Timestamp > seen.time {
 		o.keys[key] = sighting{r.Timestamp, l}
 	}
 	if len(o.keys) >= maxComparedKeys {
@@ -196,7 +196,7 @@ func (o *keyOrder) compare(l *lane, r *batch.Record, isApplied bool) error {
 }
 
 // forget drops the keys that all partitions have passed. If too many remain, it ignores half of all keys from now on.
-// That many keys are ahead of some partition only in a backlog, in which growth puts a large part of them out of order.
+// That happens only in a backlog, where a sample of the keys still finds the disorder.
 func (o *keyOrder) forget() {
 	passed := int64(math.MaxInt64)
 	for l := range o.pending { // order: a minimum
@@ -204,7 +204,7 @@ func (o *keyOrder) forget() {
 	}
 	maps.DeleteFunc(o.keys, func(_ uint64, seen sighting) bool { return seen.time <= passed })
 	if len(o.keys) > maxComparedKeys*3/4 {
-		o.ignored = o.ignored<<1 | 1
-		maps.DeleteFunc(o.keys, func(key uint64, _ sighting) bool { return key&o.ignored != 0 })
+		o.sampleMask = o.sampleMask<<1 | 1
+		maps.DeleteFunc(o.keys, func(key uint64, _ sighting) bool { return key&o.sampleMask != 0 })
 	}
 }

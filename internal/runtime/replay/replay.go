@@ -152,8 +152,8 @@ type run struct {
 	input     *input           // nil unless Filling.FromInput is set
 	// sourceName returns the present name of a source in the entry of a txid. Only a fill has it.
 	sourceName func(txid batch.Txid, source string) string
-	// hasForeignBatches says that another version of the pipeline, or an earlier release, has planned batches of a fill.
-	hasForeignBatches bool
+	// hasBatchesOfOtherPlan says that another version of the pipeline, or an earlier release, has planned batches of a fill.
+	hasBatchesOfOtherPlan bool
 	// skippedSources get no records in a fill.
 	skippedSources []string
 	// checksPartlyLate is exec.DriveOptions.ChecksPartlyLate.
