@@ -64,7 +64,8 @@ var windowLoads = []struct {
 	{"future", windowLoad{view: hopView(final, "6 hours")}, windowLoad{view: hopView(final, "6 hours"), future: futureDays}},
 	{"overlapping", windowLoad{view: hopView(final, "10 minutes")}, windowLoad{view: hopView(final, "6 days")}},
 	{
-		"dropping", windowLoad{view: tumbleView(updates), retention: "5s"},
+		"dropping",
+		windowLoad{view: tumbleView(updates), retention: "5s"},
 		windowLoad{view: tumbleView(updates), retention: "5s", future: futureWeek},
 	},
 	{"early", windowLoad{view: heldSessions}, windowLoad{view: heldSessions, future: futureWeek}},

@@ -27,7 +27,8 @@ var lateShapes = map[string]lateShape{
 	},
 	"sessions": {
 		"(SELECT *, session_start(at, interval '30 minutes') OVER (PARTITION BY k) window_start FROM invoices) i", "session: 30m",
-		window.Session(30 * time.Minute), []string{"a 5", "a 8", "b 2"},
+		window.Session(30 * time.Minute),
+		[]string{"a 5", "a 8", "b 2"},
 	},
 }
 
