@@ -347,7 +347,7 @@ func sessionModel(rounds []round) (all []outcome) {
 		}
 		var stillOpen [][]event
 		for _, events := range open {
-			result := closedWindow(n, events, new(events[0].minute()-r.Size))
+			result := closedWindow(n, events, new(events[0].minute()-r.Size+1)) // a whole gap separates sessions
 			if endOf(events)+r.Lateness <= r.until {
 				all = append(all, result)
 				continue
