@@ -30,7 +30,7 @@ func migrationPipeline(batch int, parts ...string) string {
 batch: {max_records: %d}
 sources:
   orders:
-    file: {paths: ["in-*.json"]}
+    file: {paths: ["in-*.json"], order: arrival}
     decode: json
     types: {user: string, amount: int, at: timestamp}
     time: {field: at, lateness: 1000h}
