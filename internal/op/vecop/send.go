@@ -74,7 +74,7 @@ func newSender(t *task, x *stages.Operator) *sender {
 	return s
 }
 
-func (s *sender) begin(tc *plan.TaskContext) {
+func (s *sender) begin(*plan.TaskContext) {
 	s.rows.reset()
 	s.failed, s.sent = nil, 0
 	s.partition = s.t.refPartition()
