@@ -2,7 +2,7 @@ version: "2"
 
 run:
   timeout: 15m
-  build-tags: [realkafka, realzk, realsql, realredis, crash]
+  build-tags: [realkafka, realzk, realsql, realredis, realiceberg, crash]
 
 formatters:
   enable: [gofumpt, gci]
