@@ -21,7 +21,7 @@
 //	string                 string                            the text
 //	bool                   true, false                       true, false, 1, 0
 //	int…, uint…            an integer's digits, in range     the same
-//	float32, float64       a number, in range                the same, and NaN, Inf, +Inf, -Inf
+//	float32, float64       a number, in range                the same, and NaN, Inf, +Inf, -Inf, Infinity, -Infinity
 //	time.Time              see Times; becomes UTC            the same text
 //	time.Duration          string as in Go: "1m30s"          the same text
 //	[]byte                 string, base64                    the text's bytes

@@ -139,11 +139,8 @@ func (d *csvDecode[T]) Decode(r *batch.Record, into *T) error {
 	}
 	dialect := csvscan.DialectOf(r)
 	var err error
-	if d.fields, d.scratch, err = dialect.Split(r.Value, d.fields[:0], d.scratch[:0]); err == nil {
-		err = csvscan.Count(d.fields, d.columns)
-	}
-	if err != nil {
-		return dialect.RecordError(r.Value, err)
+	if d.fields, d.scratch, err = dialect.SplitRecord(r.Value, d.columns, d.fields[:0], d.scratch[:0]); err != nil {
+		return err
 	}
 	v := reflect.ValueOf(into).Elem()
 	for i := range d.str.fields {
@@ -156,7 +153,7 @@ func (d *csvDecode[T]) Decode(r *batch.Record, into *T) error {
 		}
 		cell := d.fields[d.at[i]]
 		if err := d.set(f.node, d.kinds[i], f.in(v), cell, dialect); err != nil {
-			return csvscan.FieldError(d.str.names[i], cell, err)
+			return dialect.FieldError(d.str.names[i], cell, err)
 		}
 	}
 	return nil

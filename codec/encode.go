@@ -58,6 +58,8 @@ func encodeWith[T any](c *compiler) (Encode[T], error) {
 type Field struct {
 	Name string
 	Type reflect.Type
+	// Index is the field's path for reflect.Value.FieldByIndex.
+	Index []int
 }
 
 // Fields lists the fields that [EncodeRow] writes for the struct T, in order. Any other type is an error.
@@ -76,7 +78,7 @@ func Fields[T any]() ([]Field, error) {
 		if isNull(of) {
 			of = of.Field(0).Type
 		}
-		fields[i] = Field{s.names[i], of}
+		fields[i] = Field{s.names[i], of, s.fields[i].path}
 	}
 	return fields, nil
 }

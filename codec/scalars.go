@@ -140,9 +140,9 @@ func setFloatText(t *texts, v reflect.Value, text []byte) error {
 	switch string(text) {
 	case "NaN":
 		v.SetFloat(math.NaN())
-	case "Inf", "+Inf":
+	case "Inf", "+Inf", "Infinity":
 		v.SetFloat(math.Inf(1))
-	case "-Inf":
+	case "-Inf", "-Infinity":
 		v.SetFloat(math.Inf(-1))
 	default:
 		if len(bytes.Trim(text, "0123456789+-.eE")) > 0 {

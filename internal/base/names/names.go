@@ -6,6 +6,7 @@ package names
 import (
 	"strings"
 	"unicode"
+	"unicode/utf8"
 )
 
 // Savepoints is the default savepoint directory, next to the pipelines' data directories.
@@ -18,28 +19,32 @@ func Reserved(pipeline string) bool { return strings.EqualFold(pipeline, Savepoi
 // Snake returns the snake_case form of a Go identifier: DepDelay gives dep_delay, ID gives id, HTTPPort gives
 // http_port. A run of capitals is one word; its last letter begins the next word if a small letter follows, except
 // for the s of a plural (UserIDs gives user_ids). Digits stay with the word before them.
-func Snake(goName string) string {
-	rs := []rune(goName)
-	var b strings.Builder
-	b.Grow(len(goName) + 4)
-	for i, r := range rs {
-		if unicode.IsUpper(r) && i > 0 && rs[i-1] != '_' && beginsWord(rs, i) {
-			b.WriteByte('_')
+func Snake(goName string) string { return string(appendSnake(nil, goName)) }
+
+// appendSnake appends the result of Snake.
+func appendSnake(dst []byte, name string) []byte {
+	previous := '_'
+	for i, r := range name {
+		if unicode.IsUpper(r) && previous != '_' && beginsWord(previous, name[i+utf8.RuneLen(r):]) {
+			dst = append(dst, '_')
 		}
-		b.WriteRune(unicode.ToLower(r))
+		dst = utf8.AppendRune(dst, unicode.ToLower(r))
+		previous = r
 	}
-	return b.String()
+	return dst
 }
 
-// beginsWord reports whether the capital at i, which is not the first rune, begins a word.
-func beginsWord(rs []rune, i int) bool {
-	if !unicode.IsUpper(rs[i-1]) {
+// beginsWord reports whether a capital begins a word, given the letter before it and the text after it.
+func beginsWord(previous rune, rest string) bool {
+	if !unicode.IsUpper(previous) {
 		return true
 	}
-	if i+1 == len(rs) || !unicode.IsLower(rs[i+1]) {
+	next, size := utf8.DecodeRuneInString(rest)
+	if !unicode.IsLower(next) {
 		return false
 	}
-	plural := rs[i+1] == 's' && (i+2 == len(rs) || unicode.IsUpper(rs[i+2]))
+	afterNext, _ := utf8.DecodeRuneInString(rest[size:])
+	plural := next == 's' && (len(rest) == size || unicode.IsUpper(afterNext))
 	return !plural
 }
 

@@ -1,6 +1,6 @@
-// Package private closes the directories of stores and savepoints to the other users of a machine.
+// Package private closes the directories of stores and savepoints to the other users of a machine, and writes secrets.
 //
-// It changes only directories, because that protects everything below them, including the files that Pebble creates.
+// Close changes only directories, because that protects everything below them, including the files that Pebble creates.
 package private
 
 import (

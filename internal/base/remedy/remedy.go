@@ -130,9 +130,6 @@ var (
 	// new setting comes too late for that record.
 	CountLate = phrase.Of("the next run then puts this record into _rejected, and only a rebuild counts it: after that run, %s",
 		Migrate(cmdline.RebuildAll))
-	// CountPartlyLate is CountLate for a record that has missed only some of its sliding windows.
-	CountPartlyLate = phrase.Of("the next run then counts this record only in its open windows, and only a rebuild adds it to "+
-		"the others: after that run, %s", Migrate(cmdline.RebuildAll))
 	// CountLateVersion is CountLate for a version of a table with a history.
 	CountLateVersion = phrase.Of("a silent table follows the watermark of the streams that look it up, so give them that "+
 		"lateness too; the next run then accepts this version, and only a rebuild corrects the earlier lookups: after that run, %s",

@@ -5,6 +5,7 @@
 package timefmt
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/big"
@@ -28,6 +29,9 @@ type Format struct {
 	Zone *time.Location
 	// IgnoresZones makes a text stand for its date and time of day as written, in UTC. A date is the same day anywhere.
 	IgnoresZones bool
+	// Local, if it is not nil, makes the result a local time of that zone: a text that has a zone, or gets Zone, is
+	// converted with InLocal. Any other text stands for its date and time of day, as does a number.
+	Local *time.Location
 }
 
 // Units maps the names of epoch units to their lengths.
@@ -86,7 +90,7 @@ func (f *Format) Parse(text []byte) (value.Instant, error) {
 func (f *Format) parse(s string) (value.Instant, error) {
 	var c civil
 	if f.Layout == nil && c.readUTC(s) {
-		return c.instant(nil)
+		return f.inLocal(c.instant(nil))
 	}
 	if f.Layout == nil && c.readDate(s) {
 		return f.instant(&c)
@@ -109,7 +113,10 @@ func (f *Format) parse(s string) (value.Instant, error) {
 
 func (f *Format) instant(c *civil) (value.Instant, error) {
 	if !f.IgnoresZones {
-		return c.instant(f.Zone)
+		if !c.hasOffset && c.zone == "" && f.Zone == nil {
+			return c.instant(nil)
+		}
+		return f.inLocal(c.instant(cmp.Or(f.Zone, f.Local)))
 	}
 	if c.zone != "" { // a word that is not a zone, such as BC, must not be ignored
 		if _, err := c.instant(f.Zone); err != nil {
@@ -119,6 +126,21 @@ func (f *Format) instant(c *civil) (value.Instant, error) {
 	c.hasOffset = true
 	c.offset = 0
 	return c.instant(nil)
+}
+
+// inLocal applies Local to the result of a conversion.
+func (f *Format) inLocal(t value.Instant, err error) (value.Instant, error) {
+	if f.Local == nil || err != nil {
+		return t, err
+	}
+	return InLocal(t, f.Local)
+}
+
+// ForLocalTimes returns a copy of f with a Local zone.
+func (f *Format) ForLocalTimes(zone *time.Location) *Format {
+	local := *f.orDefault()
+	local.Local = zone
+	return &local
 }
 
 // ForDates returns a copy of f that IgnoresZones.

@@ -65,3 +65,6 @@ func (r *Recent) learn(text []byte, head [2]uint64) (nanos int64, ok bool) {
 	r.minute = minute * int64(time.Second)
 	return r.minute + int64(c.second)*int64(time.Second) + int64(c.nano), true
 }
+
+// ReadsUTCAsIs reports whether a Recent gives the same results as f.
+func (f *Format) ReadsUTCAsIs() bool { return f == nil || f.Layout == nil && f.Local == nil }

@@ -26,6 +26,8 @@ type Catalog struct {
 // Source is an input of records.
 type Source struct {
 	Format *Format
+	// TimeField names the field that has the event time. It is empty if there is none.
+	TimeField string
 	// Connector has the source's policies and opens its emitter. The compiler sets NewTask and Parallel.
 	Connector plan.Source
 }
@@ -49,13 +51,23 @@ type Sink struct {
 	Convert func(field rel.Column) *scalar.Expr
 	// WritesNumbers, if it is not nil, reports whether the decimals in a field are numbers in JSON, and not strings.
 	WritesNumbers func(field string) bool
+	// WritesLocalTime, if it is not nil, reports whether the timestamps in a field are written as text without a zone.
+	WritesLocalTime func(field string) bool
+	// LocalKey names the members of a key in text that are written like that. The empty name stands for the whole key.
+	LocalKey []string
+	// LocalHeaders names the headers that are written like that.
+	LocalHeaders []string
 	// NewWriter returns one task's encoder of the given columns. If it is nil, rows are written as JSON objects.
 	NewWriter func(fields []types.Field, columns []*vec.Column) RowWriter
 	// NewKeyWriter is the same for rel.Write.KeyFields. It is nil if keys are text.
 	NewKeyWriter func(fields []types.Field, columns []*vec.Column) RowWriter
-	// NewValidator, if it is not nil, returns one task's check of encoded rows, or nil. An error rejects the row.
-	NewValidator func() func(row []byte) error
+	// NewValidator, if it is not nil, returns one task's check of encoded rows, or nil. columns has the values of the
+	// fields that are written as members of a JSON object, by name. It lacks local times.
+	NewValidator func(columns map[string]*vec.Column) Validator
 }
+
+// Validator checks the encoding of row i. An error rejects the row.
+type Validator func(i int, encoded []byte) error
 
 // RowWriter encodes the rows of a fixed set of columns.
 type RowWriter interface {

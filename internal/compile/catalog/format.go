@@ -8,8 +8,10 @@ import (
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/format/csvscan"
 	"github.com/tridentd/tridentd/internal/format/debezium"
 	"github.com/tridentd/tridentd/internal/format/serde"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // Encoding is the encoding of a record's value.
@@ -18,7 +20,7 @@ type Encoding uint8
 // The encodings. The zero value is for a source whose settings are invalid.
 const (
 	JSON       Encoding = iota + 1
-	CSV                 // with a header line, unless Format.Separator is set
+	CSV                 // with a header line, unless Format.InTopic
 	String              // UTF-8 text, in the field "value"
 	Bytes               // raw bytes, in the field "value"
 	BySchema            // decoded by Format.Schema, as Avro and Protobuf are
@@ -33,10 +35,9 @@ type Format struct {
 	Nulls    []string      // CSV: the texts that stand for null
 	Optional []string      // CSV: the columns that are null in a file that lacks them
 	WholeTo  string        // CSV: a sink that writes all columns, so that a file must not have unknown ones
-	// Separator is set for CSV in topics, which has no header line. Header then names the cells of each record.
-	Separator byte
-	// UnquotedNulls says that a CSV cell in quotes is never null. Without Nulls, an empty cell is then null.
-	UnquotedNulls bool
+	// Dialect is set for CSV in topics, which has no header line. Header then names the cells of each record.
+	Dialect  csvscan.Dialect
+	NullRule NullRule // CSV
 	// SQL has the columns of a table in SQL, including record properties, by name. See DeclareSQL.
 	SQL map[string]*SQLColumn
 	// Times has the formats of the declared timestamps that have a unit, a layout or a zone.
@@ -52,8 +53,33 @@ type Format struct {
 
 	// Key says how the keys of records become the fields "_key.NAME"; nil if they are not decoded.
 	Key *Format
+	// SinksWithoutFields lists the sinks that would lose a field of a record if the pipeline does not declare it.
+	SinksWithoutFields []SinkWithoutFields
 	// SkipTombstones drops records with a null value, except for the tables that they delete rows of.
 	SkipTombstones bool
+}
+
+// NullRule says which CSV cells of a text column are null. In other columns, an empty cell always is.
+type NullRule string
+
+// The rules. Users can name NullsListed and NullsUnquoted.
+const (
+	NullsUnstated NullRule = ""         // none are, with a warning if a file suggests otherwise
+	NullsListed   NullRule = "listed"   // those in Format.Nulls
+	NullsUnquoted NullRule = "unquoted" // those in Format.Nulls, or else the empty ones, unless they are in quotes
+
+	// NullsByColumn is the default of SQL: the empty ones without quotes, unless the column is NOT NULL.
+	NullsByColumn NullRule = plan.NullsByColumn
+)
+
+// InTopic reports whether the records are CSV without a header line.
+func (f *Format) InTopic() bool { return f.Dialect.Origin != csvscan.File }
+
+// SinkWithoutFields is a sink that has no list of fields, and so is meant to write all fields of a source's records.
+type SinkWithoutFields struct {
+	Name    string
+	Written []string // the fields that it writes
+	Dropped []string // those that a step before it drops
 }
 
 // Schema describes and decodes records of an encoding that the compiler does not know.
@@ -64,6 +90,10 @@ type Schema struct {
 	// Missing and Header are set if the data brings its own schemas. See plan.Fields.
 	Missing func(header, paths []string) map[string]string
 	Header  func(*batch.Record) []string
+	// InSchema is plan.Fields.InSchema.
+	InSchema func(header []string, path string) plan.SchemaField
+	// OfEachFile says that each file is read by its own schema.
+	OfEachFile bool
 	// NewDecoder returns a decoder for one task. It may allocate values in mem, which is reset for each block.
 	NewDecoder func(fields []Target, mem *vec.Arena) Decoder
 }

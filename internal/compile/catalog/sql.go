@@ -1,6 +1,8 @@
 package catalog
 
 import (
+	"time"
+
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
@@ -10,11 +12,28 @@ import (
 type SQLColumn struct {
 	Name string
 	Type sqlfunc.Type
+	// NotNull is set for a column that is declared NOT NULL, or is in the primary key.
+	NotNull bool
 	// Stored is set if a table keeps the column, which is then given the exact value of its type as it is read. In a
 	// stream, the queries that read the column do that.
 	Stored bool
 	// Default is what the column gets from a record that lacks it; nil for null.
 	Default *Default
+	// DefaultsToNull says that the column has the DEFAULT NULL.
+	DefaultsToNull bool
+	// Zone is the pipeline's time zone; nil for UTC.
+	Zone *time.Location
+}
+
+// HasDefault reports whether the column has any DEFAULT. c may be nil.
+func (c *SQLColumn) HasDefault() bool { return c != nil && (c.Default != nil || c.DefaultsToNull) }
+
+// LocalZone returns Zone if the column holds dates or timestamps without a zone, and otherwise nil. c may be nil.
+func (c *SQLColumn) LocalZone() *time.Location {
+	if c == nil || c.Type.Kind != sqlfunc.Timestamp.Kind && c.Type.Kind != sqlfunc.Date.Kind {
+		return nil
+	}
+	return c.Zone
 }
 
 // Default is the DEFAULT of a column.

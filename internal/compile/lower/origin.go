@@ -3,6 +3,7 @@ package lower
 import (
 	"slices"
 
+	"github.com/tridentd/tridentd/internal/base/lists"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/algebra"
 	"github.com/tridentd/tridentd/internal/compile/scalar"
@@ -23,6 +24,8 @@ type origins struct {
 	ignoresTypes bool
 	// ignoresJoins gives a column the same origin before and after a join or a lookup. It is not stored either.
 	ignoresJoins bool
+	// ignoresCase leaves out the rules by which functions such as lower change a text. It is not stored either.
+	ignoresCase bool
 	// layer returns the class of a layer's results.
 	layer func(*algebra.Layer) *class
 
@@ -102,6 +105,9 @@ func (o *origins) expr(c *class, e *scalar.Expr) digest {
 	if o.ignoresTypes {
 		e = withoutWidths(e)
 	}
+	if o.ignoresCase {
+		e = withoutCaseRules(e)
+	}
 	return o.digestOver(e, func(column label) digest { return o.column(c, column) })
 }
 
@@ -125,6 +131,16 @@ func withoutWidths(e *scalar.Expr) *scalar.Expr {
 	for _, arg := range e.Args {
 		plain.Args = append(plain.Args, withoutWidths(arg))
 	}
+	return &plain
+}
+
+// withoutCaseRules returns an expression that stands for e under any lc_ctype.
+func withoutCaseRules(e *scalar.Expr) *scalar.Expr {
+	plain := *e
+	if mapping := sqlfunc.CaseMappingOf(e); mapping != "" {
+		plain = scalar.Expr{Op: "case", Name: string(mapping)}
+	}
+	plain.Args = lists.Map(e.Args, withoutCaseRules)
 	return &plain
 }
 

@@ -70,6 +70,9 @@ func OutlineOf(root *algebra.Node, tables map[string]string) Outline {
 	o.origins = withTables()
 	o.untyped = withTables()
 	o.untyped.ignoresTypes = true
+	o.uncased = withTables()
+	o.uncased.ignoresTypes = true
+	o.uncased.ignoresCase = true
 	o.unjoined = withTables()
 	o.unjoined.ignoresTypes = true
 	o.unjoined.ignoresJoins = true
@@ -95,7 +98,8 @@ type outliner struct {
 	*forest
 	origins  *origins // with the present names of the streams; the inherited orders go by those of the forest
 	untyped  *origins // likewise, with ignoresTypes
-	unjoined *origins // with ignoresJoins too
+	uncased  *origins // like untyped, with ignoresCase too
+	unjoined *origins // like untyped, with ignoresJoins too
 	appends  map[*class]bool
 	joins    map[*class][]string // Outlined.Joins, including the class itself
 	streams  map[*class][]string // those that feed each class, sorted
@@ -127,7 +131,7 @@ func (o outliner) note(n *algebra.Node) {
 
 // keyOf returns Outlined.Key.
 func (o outliner) keyOf(c *class) string {
-	return string(digestOf(o.untyped.keyWith(c, fixedSettings(c.node)), o.streams[c]))
+	return string(digestOf(o.uncased.keyWith(c, fixedSettings(c.node)), o.streams[c]))
 }
 
 func (o outliner) operator(n *algebra.Node) *Outlined {

@@ -72,7 +72,7 @@ func (l Locale) ApproximatesICU(name string, args ...Value) bool {
 
 // alphanumericWord matches a word of pg_unicode_fast.
 var alphanumericWord = sync.OnceValue(func() *regexp.Regexp {
-	ranges, _ := rangesOf(unicodeFastRegex, "[:alnum:]")
+	ranges := rangesOf(unicodeFastRegex, "[:alnum:]")
 	return regexp.MustCompile("[" + ranges + "]+")
 })
 
@@ -139,6 +139,11 @@ var otherClasses = map[string]map[string]func(rune) bool{
 		"lower": unicode.IsLower,
 		"upper": unicode.IsUpper,
 		"space": func(r rune) bool { return unicode.IsSpace(r) || r >= 0x1c && r <= 0x1f },
+		"print": func(r rune) bool { return unicode.IsGraphic(r) || unicode.Is(unicode.Z, r) },
+		"graph": func(r rune) bool {
+			return unicode.In(r, unicode.L, unicode.M, unicode.N, unicode.P, unicode.S, unicode.Co)
+		},
+		"punct": unicode.IsPunct,
 	},
 	unicodeFastRegex: {
 		"alpha": func(r rune) bool { return isUnicodeAlphanumeric(r) && !unicode.IsDigit(r) },
@@ -146,6 +151,8 @@ var otherClasses = map[string]map[string]func(rune) bool{
 		"lower": func(r rune) bool { return unicode.In(r, unicode.Lower, unicode.Other_Lowercase) },
 		"upper": func(r rune) bool { return unicode.In(r, unicode.Upper, unicode.Other_Uppercase) },
 		"space": unicode.IsSpace,
+		"graph": func(r rune) bool { return isUnicodePrintable(r) && !unicode.IsSpace(r) },
+		"punct": unicode.IsPunct,
 	},
 }
 
@@ -166,4 +173,5 @@ func (l Locale) regexRules(pattern Value) string {
 	return icuRegex
 }
 
-var anyClass = regexp.MustCompile(`\\[dswDSW]|\[:`)
+// anyClass finds the classes in a pattern, and the word boundaries, which depend on one.
+var anyClass = regexp.MustCompile(`\\[dswDSW]|\[:|(^|[^\\])(\\\\)*\\[yY]`)

@@ -55,11 +55,40 @@ func FollowsUnicode(n *scalar.Expr) bool {
 	return isRegex || slices.ContainsFunc([]*function{unicodeLower, unicodeUpper, unicodeInitcap, unicodeFolded}, isCall) || FollowsICU(n)
 }
 
+// CaseMapping is a function that changes the case of a text, apart from the rules by which it does.
+type CaseMapping string
+
+// The mappings. FoldedCase is the lower case by which a citext is compared.
+const (
+	LowerCase   CaseMapping = "lower"
+	UpperCase   CaseMapping = "upper"
+	InitialCaps CaseMapping = "initcap"
+	FoldedCase  CaseMapping = "folded"
+)
+
+// CaseMappingOf returns the mapping that a node of an expression applies with or without Locale.Unicode, or "".
+func CaseMappingOf(n *scalar.Expr) CaseMapping {
+	f := byFunc[n.Func]
+	switch {
+	case f == nil:
+		return ""
+	case f == unicodeLower, f.id == "lower(text)":
+		return LowerCase
+	case f == unicodeUpper, f.id == "upper(text)":
+		return UpperCase
+	case f == unicodeInitcap, f.id == "initcap(text)":
+		return InitialCaps
+	case f == unicodeFolded, f == folded:
+		return FoldedCase
+	}
+	return ""
+}
+
 func isUnicodeAlphanumeric(r rune) bool {
 	return unicode.In(r, unicode.Letter, unicode.Nd, unicode.Nl, unicode.Other_Alphabetic, unicode.Other_Lowercase, unicode.Other_Uppercase)
 }
 
-// unicodeClasses has the members of each class that Locale.Unicode extends. It is nil for one that is not supported.
+// unicodeClasses has the members of each class that Locale.Unicode extends.
 var unicodeClasses = map[string]func(rune) bool{
 	"alnum": isUnicodeAlphanumeric,
 	"alpha": func(r rune) bool { return isUnicodeAlphanumeric(r) && (r < '0' || r > '9') },
@@ -70,26 +99,41 @@ var unicodeClasses = map[string]func(rune) bool{
 	"upper": func(r rune) bool {
 		return unicode.In(r, unicode.Upper, unicode.Other_Uppercase) || unicode.ToLower(r) != r
 	},
-	"space": func(r rune) bool { return unicode.IsSpace(r) && !strings.ContainsRune("\u0085\u00a0\u2007\u202f", r) },
-	"graph": nil, "print": nil, "punct": nil,
+	"space": isUnicodeSpace,
+	"print": isUnicodePrintable,
+	"graph": func(r rune) bool { return isUnicodePrintable(r) && !isUnicodeSpace(r) },
+	"punct": func(r rune) bool { return isUnicodePrintable(r) && !isUnicodeSpace(r) && !isUnicodeAlphanumeric(r) },
+}
+
+func isUnicodeSpace(r rune) bool {
+	return unicode.IsSpace(r) && !strings.ContainsRune("\u0085\u00a0\u2007\u202f", r)
+}
+
+func isUnicodePrintable(r rune) bool {
+	return unicode.IsGraphic(r) || unicode.In(r, unicode.Cf, unicode.Co)
+}
+
+// membersOf returns the test for the members of a class such as alpha, or nil if Locale.Unicode does not extend it.
+func membersOf(rules, name string) func(rune) bool {
+	if other := otherClasses[rules][name]; other != nil {
+		return other
+	}
+	return unicodeClasses[name]
 }
 
 // unicodeRanges caches the results of rangesOf, by its arguments.
 var unicodeRanges sync.Map
 
 // rangesOf writes the members of a class such as [:alpha:] or [:^word:] as ranges for a bracket expression. A class that
-// Locale.Unicode does not extend stays as it is. ok is false if the class is not supported.
-func rangesOf(rules, class string) (ranges string, ok bool) {
+// Locale.Unicode does not extend stays as it is.
+func rangesOf(rules, class string) string {
 	name, negated := strings.CutPrefix(strings.Trim(class, "[:]"), "^")
-	member, extended := unicodeClasses[name]
-	if other := otherClasses[rules][name]; other != nil {
-		member = other
-	}
+	member := membersOf(rules, name)
 	if member == nil {
-		return class, !extended
+		return class
 	}
 	if known, ok := unicodeRanges.Load(rules + class); ok {
-		return known.(string), true
+		return known.(string)
 	}
 	var text []byte
 	for r := rune(0); r <= unicode.MaxRune; r++ {
@@ -103,7 +147,7 @@ func rangesOf(rules, class string) (ranges string, ok bool) {
 		text = fmt.Appendf(text, `\x{%x}-\x{%x}`, first, r)
 	}
 	unicodeRanges.Store(rules+class, string(text))
-	return string(text), true
+	return string(text)
 }
 
 // otherCases writes the other case of each letter of a range, unless the range has that too.

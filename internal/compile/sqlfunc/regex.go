@@ -24,6 +24,10 @@ type regex struct {
 	global          bool // it has the flag g
 	longest         bool // it prefers the longest match
 
+	// These are set if the pattern has a word boundary under Locale.Unicode: see markedText.
+	marked *regexp.Regexp
+	isWord func(rune) bool
+
 	// A search sets these when it needs them.
 	size     int
 	skipping *regexp.Regexp
@@ -77,22 +81,34 @@ func compileRegex(text, rules string, admit func(translated string) error) (*reg
 	if t.err != nil {
 		return nil, fmt.Errorf("the regular expression %.60q %w", pattern, t.err)
 	}
-	if err := admit(whole.text); err != nil {
+	re := &regex{
+		lazy: t.lazy > 0 && (t.choices > 1), ambiguous: t.ambiguous, empty: whole.empty, global: strings.Contains(flags, "g"),
+		longest: t.lazy == 0,
+	}
+	compile := func(translated string) (*regexp.Regexp, error) {
+		if err := admit(translated); err != nil {
+			return nil, err
+		}
+		compiled, err := regexp.Compile("(?s)" + translated)
+		if err != nil {
+			return nil, pgerror.Errorf(pgerror.InvalidRegularExpression,
+				"the regular expression %.60q is invalid or too complex", pattern)
+		}
+		// A single lazy quantifier has the shortest match, which is what Go finds by default.
+		if re.longest {
+			compiled.Longest()
+		}
+		return compiled, nil
+	}
+	var err error
+	if re.Regexp, err = compile(whole.text); err != nil {
 		return nil, err
 	}
-	re, err := regexp.Compile("(?s)" + whole.text)
-	if err != nil {
-		return nil, pgerror.Errorf(pgerror.InvalidRegularExpression,
-			"the regular expression %.60q is invalid or too complex", pattern)
+	if t.unicode && t.hasBoundary {
+		re.isWord = membersOf(rules, "word")
+		re.marked, err = compile(markedPattern(re.String()))
 	}
-	// A single lazy quantifier has the shortest match, which is what Go finds by default.
-	if t.lazy == 0 {
-		re.Longest()
-	}
-	return &regex{
-		Regexp: re, lazy: t.lazy > 0 && (t.choices > 1), ambiguous: t.ambiguous, empty: whole.empty, global: strings.Contains(flags, "g"),
-		longest: t.lazy == 0,
-	}, nil
+	return re, err
 }
 
 // extracts returns an error if the pattern could match another part of a text than in PostgreSQL. If groups is set, it
@@ -118,6 +134,7 @@ type translator struct {
 	depth         int
 	choices, lazy int // the quantifiers and bars, and the lazy quantifiers
 	ambiguous     bool
+	hasBoundary   bool // the pattern has \y or \Y
 	err           error
 }
 
@@ -229,9 +246,6 @@ func (t *translator) quantified(p piece) piece {
 	return q
 }
 
-// onlyASCII ends the advice for what a pattern cannot have under Locale.Unicode.
-const onlyASCII = `or choose the rules of ASCII with COLLATE "C" or SET lc_ctype = 'C'`
-
 // classes are the escapes for sets of characters, and constraints those for positions. In Go, both know only ASCII.
 var (
 	classes = map[rune]string{
@@ -263,10 +277,7 @@ func (t *translator) atom() piece {
 		if classes[r] != "" {
 			return piece{text: "[" + t.class(classes[r]) + "]"}
 		}
-		if t.unicode && (r == 'y' || r == 'Y') {
-			t.fail(pgerror.FeatureNotSupported,
-				`has a word boundary, which is supported only for ASCII; write (?:^|\W) or (?:\W|$), `+onlyASCII)
-		}
+		t.hasBoundary = t.hasBoundary || r == 'y' || r == 'Y'
 		if constraints[r] != "" {
 			return piece{text: constraints[r], empty: true, anchor: true}
 		}
@@ -286,16 +297,11 @@ func (t *translator) class(class string) string {
 	if !t.unicode {
 		return class
 	}
-	ranges, ok := rangesOf(t.rules, class)
 	t.classes++
-	switch {
-	case !ok:
-		t.fail(pgerror.FeatureNotSupported,
-			"has the class "+class+", which is supported only for ASCII; list the characters, "+onlyASCII)
-	case t.classes > maxUnicodeClasses:
+	if t.classes > maxUnicodeClasses {
 		t.fail(pgerror.InvalidRegularExpression, "has too many classes")
 	}
-	return ranges
+	return rangesOf(t.rules, class)
 }
 
 func (t *translator) group() piece {

@@ -49,6 +49,9 @@ func instructionsOf(tree *syntax.Regexp) int {
 
 // matches is regexp.Regexp.MatchString.
 func (s search) matches(text string) bool {
+	if s.needsMarks(text) {
+		return s.marked.MatchReader(s.markedFrom(text, 0))
+	}
 	if s.needsChecks(len(text)) {
 		return s.MatchReader(&checkedText{s, text})
 	}
@@ -57,6 +60,9 @@ func (s search) matches(text string) bool {
 
 // first is regexp.Regexp.FindStringSubmatchIndex.
 func (s search) first(text string) []int {
+	if s.needsMarks(text) {
+		return s.nextMarked(text, 0)
+	}
 	if s.needsChecks(len(text)) {
 		return s.FindReaderSubmatchIndex(&checkedText{s, text})
 	}
@@ -65,11 +71,14 @@ func (s search) first(text string) []int {
 
 // all is regexp.Regexp.FindAllStringSubmatchIndex.
 func (s search) all(text string, most int) (matches [][]int) {
-	if !s.needsChecks(len(text) * len(text)) { // the search for each match may read to the end
+	next := s.next
+	if s.needsMarks(text) {
+		next = s.nextMarked
+	} else if !s.needsChecks(len(text) * len(text)) { // the search for each match may read to the end
 		return s.FindAllStringSubmatchIndex(text, most)
 	}
 	for from, previousEnd := 0, -1; from <= len(text) && len(matches) != most; {
-		at := s.next(text, from)
+		at := next(text, from)
 		if at == nil {
 			break
 		}

@@ -64,22 +64,24 @@ func (d Dialect) Clean(k Kind, cell []byte, buf *[]byte) (plain []byte, err erro
 	}
 }
 
-// MarkError reports a number whose decimal mark is in doubt. The file setting "decimal" resolves it.
+// MarkError reports a number whose decimal mark is in doubt. The setting "decimal" resolves it.
 type MarkError struct {
 	Cell    string
-	Decimal byte // the file's decimal mark, which the cell contradicts; 0 if it is not known
+	Decimal byte // the source's decimal mark, which the cell contradicts; 0 if it is not known
+	Origin  Origin
 }
 
 func (e *MarkError) Error() string {
 	if e.Decimal != 0 {
-		return fmt.Sprintf("%q is not a number with the file's decimal mark %q", e.Cell, string(e.Decimal))
+		return fmt.Sprintf("%q is not a number with the %s's decimal mark %q", e.Cell, e.Origin.noun(), string(e.Decimal))
 	}
 	return fmt.Sprintf("%q is ambiguous: its mark may separate decimals or thousands", e.Cell)
 }
 
 // Number appends a number to dst with a decimal point and without thousands separators. It appends a cell that is
 // not a number unchanged. If the decimal mark is not known, the number must have the usual one for the separator and
-// be unambiguous, so that a column never mixes both marks. The error is a *MarkError.
+// be unambiguous, so that a column never mixes both marks. A topic cannot be sampled for its mark, so with semicolons
+// it may have any unambiguous number. The error is a *MarkError.
 func (d Dialect) Number(dst, cell []byte) ([]byte, error) {
 	point, isPoint := appendNumber(dst, cell, '.')
 	if isPoint && (d.Decimal == '.' || !bytes.ContainsAny(cell, ".,")) {
@@ -93,11 +95,11 @@ func (d Dialect) Number(dst, cell []byte) ([]byte, error) {
 		return dst, &MarkError{Cell: string(cell)}
 	case isComma && d.mark() == ',':
 		return comma, nil
-	case isPoint && d.mark() == '.':
+	case isPoint && (d.mark() == '.' || d.Decimal == 0 && d.Origin != File):
 		point, _ = appendNumber(dst, cell, '.') // the second attempt has overwritten it
 		return point, nil
 	}
-	return dst, &MarkError{Cell: string(cell), Decimal: d.mark()}
+	return dst, &MarkError{Cell: string(cell), Decimal: d.mark(), Origin: d.Origin}
 }
 
 // DecimalMark returns the only decimal mark with which a cell is a number, or 0 if there is none or both fit.

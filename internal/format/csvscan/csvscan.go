@@ -13,13 +13,31 @@ import (
 	"slices"
 )
 
-// Dialect says how a file writes its fields. The zero value is RFC 4180.
+// Dialect says how a file or a topic writes its fields. The zero value is RFC 4180.
 type Dialect struct {
 	Separator byte // 0: the comma
 	Decimal   byte // the decimal mark, '.' or ','; 0 if it is not known
 	Trim      bool // spaces around a field are not part of it
 	Quotes    Quotes
 	Backslash bool // a backslash escapes a following quote, separator, CR, LF or backslash
+	Origin    Origin
+}
+
+// Origin says where records come from. Its values are part of the DialectHeader.
+type Origin uint8
+
+// The origins. A key or a value of a topic is one row, without a header line and without neighbours to detect anything from.
+const (
+	File Origin = iota
+	RecordValue
+	RecordKey
+)
+
+func (o Origin) noun() string {
+	if o == File {
+		return "file"
+	}
+	return "topic"
 }
 
 // Quotes says where a record may have quotes. Its values are part of the DialectHeader.
@@ -47,33 +65,41 @@ func QuotesNamed(name string) (Quotes, bool) {
 const DialectHeader = "csv-dialect"
 
 // Encode returns the value of DialectHeader: the separator, the decimal mark or '?', and 't' for Trim or '-'.
-// Unless both are the default, a digit for Quotes follows, and 'b' for Backslash or '-'.
+// Unless the rest is the default, a digit for Quotes follows, and 'b' for Backslash or '-'. An Origin other than File adds
+// another digit.
 func (d Dialect) Encode() []byte {
-	trim := byte('-')
+	b := []byte{d.Sep(), cmp.Or(d.Decimal, '?'), '-', '0' + byte(d.Quotes), '-', '0' + byte(d.Origin)}
 	if d.Trim {
-		trim = 't'
+		b[2] = 't'
 	}
-	b := []byte{d.Sep(), cmp.Or(d.Decimal, '?'), trim}
+	if d.Backslash {
+		b[4] = 'b'
+	}
 	switch {
-	case d.Backslash:
-		return append(b, '0'+byte(d.Quotes), 'b')
-	case d.Quotes != StrictQuotes:
-		return append(b, '0'+byte(d.Quotes), '-')
+	case d.Origin != File:
+		return b
+	case d.Backslash || d.Quotes != StrictQuotes:
+		return b[:5]
 	}
-	return b
+	return b[:3]
 }
 
 // DecodeDialect is the inverse of Encode. It returns the zero Dialect for a value of another form.
 func DecodeDialect(b []byte) Dialect {
-	if len(b) != 3 && (len(b) != 5 || Quotes(b[3]-'0') > NoQuotes) {
+	hasOrigin := len(b) == 6 && Origin(b[5]-'0') <= RecordKey
+	hasQuotes := (len(b) == 5 || hasOrigin) && Quotes(b[3]-'0') <= NoQuotes
+	if len(b) != 3 && !hasQuotes {
 		return Dialect{}
 	}
 	d := Dialect{Separator: b[0], Trim: b[2] == 't'}
 	if b[1] != '?' {
 		d.Decimal = b[1]
 	}
-	if len(b) == 5 {
+	if hasQuotes {
 		d.Quotes, d.Backslash = Quotes(b[3]-'0'), b[4] == 'b'
+	}
+	if hasOrigin {
+		d.Origin = Origin(b[5] - '0')
 	}
 	return d
 }

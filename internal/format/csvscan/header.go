@@ -4,6 +4,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+
+	"github.com/tridentd/tridentd/internal/base/names"
 )
 
 // Fold returns the form in which column names are compared if they do not match exactly: lower case, without
@@ -33,11 +35,11 @@ const (
 )
 
 // Header finds the columns of a header line by name.
-type Header struct{ exact, folded, unnamed map[string]int }
+type Header struct{ exact, folded, worded, unnamed map[string]int }
 
 // NewHeader indexes the names of columns.
 func NewHeader(columns []string) Header {
-	h := Header{make(map[string]int, len(columns)), make(map[string]int, len(columns)), map[string]int{}}
+	h := Header{make(map[string]int, len(columns)), make(map[string]int, len(columns)), map[string]int{}, map[string]int{}}
 	add := func(m map[string]int, name string, i int) {
 		if _, ok := m[name]; ok {
 			i = Twice
@@ -47,6 +49,7 @@ func NewHeader(columns []string) Header {
 	for i, name := range columns {
 		add(h.exact, name, i)
 		add(h.folded, Fold(name), i)
+		add(h.worded, Fold(names.Snake(name)), i)
 		if positional := Name(name, i); positional != name {
 			h.unnamed[positional] = i
 		}
@@ -55,7 +58,8 @@ func NewHeader(columns []string) Header {
 }
 
 // Find returns the index of the column with exactly that name, or else of the one whose name folds to the same, or
-// else of the unnamed one with that Name. It returns Missing or Twice if there is not exactly one.
+// else of the unnamed one with that Name, or else of the one with the same words. It returns Missing or Twice if there
+// is not exactly one.
 func (h Header) Find(name string) int {
 	if i, ok := h.exact[name]; ok {
 		return i
@@ -64,6 +68,9 @@ func (h Header) Find(name string) int {
 		return i
 	}
 	if i, ok := h.unnamed[name]; ok {
+		return i
+	}
+	if i, ok := h.worded[Fold(names.Snake(name))]; ok {
 		return i
 	}
 	return Missing

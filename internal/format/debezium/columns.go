@@ -44,7 +44,7 @@ func (d *Decoder) reportColumns(r *batch.Record, e *Event) {
 	}
 	d.lacking = d.lacking[:0]
 	for i := range d.columns {
-		isColumn := func(name string) bool { return names.SameButCase(name, d.columns[i].Name) }
+		isColumn := func(name string) bool { return names.Similar(name, d.columns[i].Name) }
 		if p.lacks(i) && !slices.ContainsFunc(d.dropped, isColumn) {
 			d.lacking = append(d.lacking, i)
 		}

@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
@@ -101,6 +102,8 @@ type Column struct {
 	Bits     int
 	// Local, if set, converts the times that have no zone in the database, given in ISO 8601. Otherwise they are in UTC.
 	Local func(text string) (value.Value, error)
+	// LocalZone, if set, says that the column holds local times of that zone, to which all instants are converted.
+	LocalZone *time.Location
 
 	binary  string // see Options.Binary
 	hexLike bool   // see Decoder.HexLike

@@ -68,7 +68,7 @@ func memberOf(object jsonscan.Field, name string) (found jsonscan.Field) {
 func MissingAmong(row, wanted []string) map[string]string {
 	missing := map[string]string{}
 	for _, name := range wanted {
-		if !slices.ContainsFunc(row, func(own string) bool { return names.SameButCase(own, name) }) {
+		if !slices.ContainsFunc(row, func(own string) bool { return names.Similar(own, name) }) {
 			if near, ok := names.Nearest(name, row); ok {
 				missing[name] = near
 			} else {

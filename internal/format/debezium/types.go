@@ -164,10 +164,25 @@ func (t *Type) convert(v value.Value, c *Column) (_ value.Value, err error) {
 	switch {
 	case err != nil:
 		return v, err
-	case local && c.Local != nil && v.Kind() == value.Time:
-		return c.Local(v.Time().UTC().Format("2006-01-02T15:04:05.999999999"))
+	case v.Kind() == value.Time:
+		return c.placed(v, local)
 	}
 	return declared(v, c)
+}
+
+// placed applies Local and LocalZone to a time. local says that it has no zone in the database.
+func (c *Column) placed(v value.Value, local bool) (_ value.Value, err error) {
+	if local && c.Local == nil {
+		return v, nil
+	}
+	if local {
+		v, err = c.Local(v.Time().UTC().Format("2006-01-02T15:04:05.999999999"))
+	}
+	if err != nil || c.LocalZone == nil {
+		return v, err
+	}
+	t, err := timefmt.InLocal(v.Instant(), c.LocalZone)
+	return t.Value(), err
 }
 
 // InZone returns a Column.Local that places times in a zone, by the rules of all other formats.

@@ -2,7 +2,12 @@
 // no header and no line end. A null is an empty cell.
 package delimited
 
-import "bytes"
+import (
+	"bytes"
+	"math"
+
+	"github.com/tridentd/tridentd/internal/base/value"
+)
 
 // AppendCell appends a cell that is not null. It is in quotes if it is empty, or has a separator, a quote or a line end.
 func AppendCell(dst, text []byte, separator byte) []byte {
@@ -17,6 +22,17 @@ func AppendCell(dst, text []byte, separator byte) []byte {
 		dst = append(dst, c)
 	}
 	return append(dst, '"')
+}
+
+// AppendFloat appends the text of a float. It spells the infinities as Java does.
+func AppendFloat(dst []byte, f float64) []byte {
+	switch {
+	case math.IsInf(f, 1):
+		return append(dst, "Infinity"...)
+	case math.IsInf(f, -1):
+		return append(dst, "-Infinity"...)
+	}
+	return value.AppendText(dst, value.FloatOf(f))
 }
 
 // TrimLineEnd removes the line end that some producers leave at the end of a row.

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/tridentd/tridentd/internal/base/names"
 )
 
 // Null is the value of a partition column that stands for null.
@@ -45,11 +47,14 @@ func ColumnsOf(file string) (all Columns) {
 	return all
 }
 
-// Find returns the innermost column with a name, or nil. As in Hive, case does not matter.
+// Find returns the innermost column with a name, or nil. As in Hive, case does not matter. Failing that, a name with
+// the same words matches.
 func (all Columns) Find(name string) *Column {
-	for i, c := range slices.Backward(all) {
-		if strings.EqualFold(c.Name, name) {
-			return &all[i]
+	for _, matches := range []func(a, b string) bool{strings.EqualFold, names.Similar} {
+		for i, c := range slices.Backward(all) {
+			if matches(c.Name, name) {
+				return &all[i]
+			}
 		}
 	}
 	return nil

@@ -33,3 +33,26 @@ func TestExactNamesComeFirst(t *testing.T) {
 		}
 	}
 }
+
+func TestMatchingByWordsAllocatesNothing(t *testing.T) {
+	long := strings.Repeat("long", 20)
+	// The members alternate, so no scan can follow the shape of the one before.
+	docs := [][]byte{
+		[]byte(`{"` + long + `":0,"` + long + `Name":0,"totalAmount":1,"user_id":2}`),
+		[]byte(`{"user_id":2,"totalAmount":1,"` + long + `Name":0,"` + long + `":0}`),
+	}
+	for _, fields := range [][]string{{"total_amount", "user_id"}, {"total_amount", "userID"}} {
+		s := NewExactFirst(fields)
+		found := make([]Field, len(fields))
+		allocations := testing.AllocsPerRun(100, func() {
+			for _, doc := range docs {
+				if err := s.Scan(doc, found); err != nil || string(found[0].Raw) != "1" || string(found[1].Raw) != "2" {
+					t.Fatalf("%s gives %v for %q: %v", doc, found, fields, err)
+				}
+			}
+		})
+		if allocations > 0 {
+			t.Errorf("the scans for %q make %v allocations", fields, allocations)
+		}
+	}
+}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/avro"
 
+	"github.com/tridentd/tridentd/internal/base/timefmt"
 	"github.com/tridentd/tridentd/internal/base/vec"
 )
 
@@ -236,7 +237,7 @@ func defaultOfField(f *avro.SchemaField, t *avroType) func() ([]byte, error) {
 }
 
 func (t *avroType) setLogical(n *avro.SchemaNode) {
-	t.local = n.LogicalType == "date" || strings.HasPrefix(n.LogicalType, "local-")
+	t.local = n.LogicalType == "date" || strings.HasPrefix(n.LogicalType, "local-") || n.Props[timefmt.LocalProperty] == true
 	switch name := strings.Replace(n.LogicalType, "local-timestamp-", "timestamp-", 1); {
 	case name == "decimal" && (t.kind == avroBytes || t.kind == avroFixed):
 		t.logical = logicalDecimal

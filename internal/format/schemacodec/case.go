@@ -12,7 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/names"
 )
 
-// This file finds the fields of a schema whose names differ from the wanted ones only in case. See names.Match.
+// This file finds the fields of a schema whose names differ from the wanted ones in case or in underscores. See names.Match.
 
 // Spelled returns a path as the schema spells it. The keys of maps are data, and stay as they are.
 func (s *AvroSchema) Spelled(path string) string {
@@ -88,8 +88,8 @@ func respelled(targets []Target, spell func(path string) (string, error)) ([]Tar
 	return targets, nil
 }
 
-// CheckGoNames fails if the schema has a field of a Go struct only in another case. The library matches exact names, and
-// would leave that field zero.
+// CheckGoNames fails if the schema has a field of a Go struct only in another spelling. The library matches exact names,
+// and would leave that field zero.
 func CheckGoNames(s *AvroSchema, t reflect.Type) error {
 	wanted := AvroNames(t)
 	inSchema := s.Members()

@@ -18,12 +18,19 @@ type Meaning struct {
 	// Precision and Scale are those of a decimal of Avro.
 	Precision, Scale int
 
-	isDuration bool
+	isDuration             bool
+	isLocalTime, isInstant bool
 }
 
 // IsDuration reports whether a field is a duration of Avro, which is read as bytes. It is a function because the public
 // API reaches the members of Meaning.
 func IsDuration(m Meaning) bool { return m.isDuration }
+
+// IsLocalTime reports whether a field is a date, or a timestamp without a zone.
+func IsLocalTime(m Meaning) bool { return m.isLocalTime }
+
+// IsInstant reports whether a field is any other timestamp.
+func IsInstant(m Meaning) bool { return m.isInstant }
 
 // Meaning returns the Meaning of the field with the given path.
 func (s *AvroSchema) Meaning(path string) Meaning {
@@ -43,7 +50,10 @@ func (s *AvroSchema) Meaning(path string) Meaning {
 		t = t.of.optional()
 	}
 	if t.logical != plainType {
-		return Meaning{Date: t.logical == logicalDate, Precision: t.digits, Scale: t.scale}
+		return Meaning{
+			Date: t.logical == logicalDate, Precision: t.digits, Scale: t.scale,
+			isLocalTime: t.isTime() && t.local, isInstant: t.isTime() && !t.local,
+		}
 	}
 	return Meaning{Unit: t.unit, Dynamic: t.kind == avroUnion, isDuration: t.isDuration}
 }
@@ -69,5 +79,5 @@ func (m *ProtoMessage) Meaning(path string) Meaning {
 	if wellKnown(at) == knownDuration {
 		return Meaning{Unit: time.Nanosecond}
 	}
-	return Meaning{}
+	return Meaning{isInstant: wellKnown(at) == knownTime}
 }
