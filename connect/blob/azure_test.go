@@ -31,7 +31,7 @@ type azure struct {
 	blobs  map[string][]byte
 	blocks map[string][]byte // staged, by ID
 	last   *http.Request
-	denied bool
+	denial string // the error code of all responses, unless empty
 }
 
 // newAzure starts the mock and replaces the credentials in the environment with a shared key for it.
@@ -51,6 +51,12 @@ func (a *azure) url(container string) string {
 	return "azblob://" + container + "?protocol=http&domain=" + a.Listener.Addr().String()
 }
 
+func (a *azure) deny(code string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.denial = code
+}
+
 func (a *azure) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -68,8 +74,8 @@ func (a *azure) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch q := r.URL.Query(); {
 	case err != nil:
 		fail(http.StatusBadRequest, "InvalidInput")
-	case a.denied:
-		fail(http.StatusForbidden, "AuthenticationFailed")
+	case a.denial != "":
+		fail(http.StatusForbidden, a.denial)
 	case !inContainer:
 		fail(http.StatusNotFound, "ContainerNotFound")
 	case q.Get("comp") == "list":
@@ -177,7 +183,7 @@ func TestAzureErrors(t *testing.T) {
 	_, _, err := bucket.Open(t.Context(), a.url("nowhere"))
 	code(t, err, batch.CodeConfiguration, "there is no bucket azblob://nowhere")
 
-	other.denied = true
+	other.deny("AuthenticationFailed")
 	_, _, err = bucket.Open(t.Context(), other.url(container))
 	code(t, err, batch.CodeUnauthorized, "azblob://backups")
 

@@ -89,6 +89,16 @@ func (d driver) Open(ctx context.Context, key string) (io.ReadCloser, error) {
 	return r.Body, nil
 }
 
+// OpenRange implements store.RangeDriver.
+func (d driver) OpenRange(ctx context.Context, key string, offset, length int64) (io.ReadCloser, string, error) {
+	options := &blob.DownloadStreamOptions{Range: blob.HTTPRange{Offset: offset, Count: length}}
+	r, err := d.client.NewBlobClient(escape(key)).DownloadStream(ctx, options)
+	if err != nil {
+		return nil, "", err
+	}
+	return r.Body, value(r.ContentRange), nil
+}
+
 func (d driver) Create(ctx context.Context, key string, r io.Reader) error {
 	_, err := d.client.NewBlockBlobClient(escape(key)).UploadStream(ctx, r, &blockblob.UploadStreamOptions{
 		BlockSize: blockSize, Concurrency: store.Parallel,
@@ -133,7 +143,10 @@ func (d driver) Delete(ctx context.Context, key string) error {
 func (driver) Cause(err error) store.Cause {
 	response, answered := errors.AsType[*azcore.ResponseError](err)
 	switch {
-	case bloberror.HasCode(err, bloberror.AuthenticationFailed):
+	case errors.Is(err, errNoToken), bloberror.HasCode(err, bloberror.AuthenticationFailed),
+		answered && response.StatusCode == http.StatusUnauthorized:
+		return store.Unauthenticated
+	case answered && response.StatusCode == http.StatusForbidden:
 		return store.Denied
 	case bloberror.HasCode(err, bloberror.BlobAlreadyExists, bloberror.ConditionNotMet, bloberror.TargetConditionNotMet,
 		bloberror.SourceConditionNotMet):

@@ -12,10 +12,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/Azure/azure-sdk-for-go/sdk/azidentity"
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/container"
 
 	"github.com/tridentd/tridentd/connect/blob/internal/store"
+	"github.com/tridentd/tridentd/internal/client/bucketport"
 )
 
 // service locates the blob service of an account.
@@ -24,19 +24,22 @@ type service struct {
 	cdn, emulator             bool
 }
 
-func dial(_ context.Context, u *url.URL) (store.Driver, error) {
+func dial(ctx context.Context, u *url.URL) (store.Driver, error) {
 	connection := cmp.Or(os.Getenv("AZURE_STORAGE_CONNECTION_STRING"), os.Getenv("AZURE_STORAGEBLOB_CONNECTIONSTRING"))
+	if issuer := bucketport.From(ctx).Issuer; issuer != nil {
+		return dialIssued(fromEnv(connection), u, issuer)
+	}
 	token := os.Getenv("AZURE_STORAGE_SAS_TOKEN")
 	at, err := fromEnv(connection).containerURL(u, token)
 	if err != nil {
 		return nil, err
 	}
-	client, err := newClient(at, u.Host, token, connection)
+	client, err := newClient(at, u, token, connection)
 	return driver{client}, err
 }
 
 // newClient authenticates with the first of: a shared key, a SAS token, a connection string, the SDK's default chain.
-func newClient(containerURL, name, token, connection string) (*container.Client, error) {
+func newClient(containerURL string, u *url.URL, token, connection string) (*container.Client, error) {
 	switch account, key := os.Getenv("AZURE_STORAGE_ACCOUNT"), os.Getenv("AZURE_STORAGE_KEY"); {
 	case account != "" && key != "":
 		credential, err := container.NewSharedKeyCredential(account, key)
@@ -47,13 +50,36 @@ func newClient(containerURL, name, token, connection string) (*container.Client,
 	case token != "":
 		return container.NewClientWithNoCredential(containerURL, nil)
 	case connection != "":
-		return container.NewClientFromConnectionString(connection, name, nil)
+		return connect(connection, u)
+	case strings.HasPrefix(containerURL, "http:"): // the SDK would fail each request, because it sends tokens only over TLS
+		return nil, errors.New("the protocol http needs AZURE_STORAGE_KEY, AZURE_STORAGE_SAS_TOKEN or AZURE_STORAGE_CONNECTION_STRING")
 	}
-	credential, err := azidentity.NewDefaultAzureCredential(nil)
+	tokens, err := newTokenSource()
 	if err != nil {
 		return nil, err
 	}
-	return container.NewClient(containerURL, credential, nil)
+	return container.NewClient(containerURL, tokens, nil)
+}
+
+// connect returns the client for a connection string. That selects the account, so u must not name another.
+func connect(connection string, u *url.URL) (*container.Client, error) {
+	locationAccount := u.Query().Get("storage_account")
+	connectionAccount := settingOf(connection, "AccountName")
+	if locationAccount != "" && connectionAccount != "" && !strings.EqualFold(locationAccount, connectionAccount) {
+		return nil, fmt.Errorf("the location is in the account %s, but AZURE_STORAGE_CONNECTION_STRING is for %s",
+			locationAccount, connectionAccount)
+	}
+	return container.NewClientFromConnectionString(connection, u.Host, nil)
+}
+
+// settingOf returns a setting of a connection string, or "".
+func settingOf(connection, name string) string {
+	for part := range strings.SplitSeq(connection, ";") {
+		if v, ok := strings.CutPrefix(part, name+"="); ok {
+			return v
+		}
+	}
+	return ""
 }
 
 // fromEnv reads the environment. The connection string supplies an account or a protocol that no variable sets.
@@ -62,20 +88,13 @@ func fromEnv(connection string) service {
 		on, err := strconv.ParseBool(os.Getenv(name))
 		return err == nil && on
 	}
-	s := service{
-		account: os.Getenv("AZURE_STORAGE_ACCOUNT"), domain: os.Getenv("AZURE_STORAGE_DOMAIN"),
-		protocol: os.Getenv("AZURE_STORAGE_PROTOCOL"),
-		cdn:      flag("AZURE_STORAGE_IS_CDN"), emulator: flag("AZURE_STORAGE_IS_LOCAL_EMULATOR"),
+	return service{
+		account:  cmp.Or(os.Getenv("AZURE_STORAGE_ACCOUNT"), settingOf(connection, "AccountName")),
+		domain:   os.Getenv("AZURE_STORAGE_DOMAIN"),
+		protocol: cmp.Or(os.Getenv("AZURE_STORAGE_PROTOCOL"), settingOf(connection, "DefaultEndpointsProtocol")),
+		cdn:      flag("AZURE_STORAGE_IS_CDN"),
+		emulator: flag("AZURE_STORAGE_IS_LOCAL_EMULATOR"),
 	}
-	for part := range strings.SplitSeq(connection, ";") {
-		switch name, v, _ := strings.Cut(part, "="); name {
-		case "AccountName":
-			s.account = cmp.Or(s.account, v)
-		case "DefaultEndpointsProtocol":
-			s.protocol = cmp.Or(s.protocol, v)
-		}
-	}
-	return s
 }
 
 // containerURL returns the address of the container that u names. The query parameters of u override s, but cannot

@@ -25,3 +25,13 @@ func TestContainerURL(t *testing.T) {
 		}
 	}
 }
+
+func TestAConnectionStringIsNotUsedForAnotherAccount(t *testing.T) {
+	t.Setenv("AZURE_STORAGE_CONNECTION_STRING", "AccountName=ours;AccountKey=a2V5;BlobEndpoint=http://127.0.0.1:1/ours")
+	for query, isRefused := range map[string]bool{"": false, "storage_account=ours": false, "storage_account=theirs": true} {
+		_, err := dial(t.Context(), &url.URL{Host: "c", RawQuery: query})
+		if isRefused != (err != nil) || isRefused && !strings.Contains(err.Error(), "is for ours") {
+			t.Errorf("?%s gives %v", query, err)
+		}
+	}
+}

@@ -7,9 +7,8 @@ package s3
 
 import (
 	"context"
+	"fmt"
 	"io"
-	"net/url"
-	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/feature/s3/transfermanager"
@@ -30,6 +29,7 @@ type driver struct {
 	bucket   string
 	sse      types.ServerSideEncryption // empty: the bucket's default
 	kmsKey   *string                    // nil: the bucket's default
+	copyPart int64                      // the least size of the parts in which a large object is copied
 }
 
 func escape(key string) *string { return aws.String(store.Escape(key, nil)) }
@@ -72,6 +72,16 @@ func (d *driver) Open(ctx context.Context, key string) (io.ReadCloser, error) {
 	return out.Body, nil
 }
 
+// OpenRange implements store.RangeDriver.
+func (d *driver) OpenRange(ctx context.Context, key string, offset, length int64) (io.ReadCloser, string, error) {
+	span := fmt.Sprintf("bytes=%d-%d", offset, offset+length-1)
+	out, err := d.client.GetObject(ctx, &s3.GetObjectInput{Bucket: &d.bucket, Key: escape(key), Range: &span})
+	if err != nil {
+		return nil, "", err
+	}
+	return out.Body, aws.ToString(out.ContentRange), nil
+}
+
 func (d *driver) Create(ctx context.Context, key string, r io.Reader) error {
 	_, err := d.uploader.UploadObject(ctx, &transfermanager.UploadObjectInput{
 		Bucket: &d.bucket, Key: escape(key), Body: r, ContentType: aws.String(store.ContentType),
@@ -80,22 +90,25 @@ func (d *driver) Create(ctx context.Context, key string, r io.Reader) error {
 	return err
 }
 
-func (d *driver) Copy(ctx context.Context, to, from string) error {
-	// Not every server reads "+" in this header as a space.
-	source := strings.ReplaceAll(url.QueryEscape(d.bucket+"/"+*escape(from)), "+", "%20")
-	_, err := d.client.CopyObject(ctx, &s3.CopyObjectInput{
-		Bucket: &d.bucket, Key: escape(to), CopySource: &source, ServerSideEncryption: d.sse, SSEKMSKeyId: d.kmsKey,
-	})
-	return err
-}
-
 // Delete checks first that the object exists: in a versioned bucket, deleting a missing key adds a delete marker.
 func (d *driver) Delete(ctx context.Context, key string) error {
-	if _, err := d.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &d.bucket, Key: escape(key)}); err != nil {
+	_, err := d.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &d.bucket, Key: escape(key)})
+	// The response has no error code, so an expired token looks like a wrong request. DeleteObject reports which it is.
+	if err != nil && d.Cause(err) != store.Misdirected {
 		return err
 	}
-	_, err := d.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &d.bucket, Key: escape(key)})
+	_, err = d.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &d.bucket, Key: escape(key)})
 	return err
 }
 
 func (*driver) Cause(err error) store.Cause { return store.S3Cause(err) }
+
+// ExpireCredentials implements store.CredentialCache.
+func (d *driver) ExpireCredentials() {
+	switch source := d.client.Options().Credentials.(type) {
+	case *aws.CredentialsCache:
+		source.Invalidate()
+	case issued:
+		source.Expire()
+	}
+}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/aws/ratelimit"
@@ -21,7 +22,11 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 
 	"github.com/tridentd/tridentd/connect/blob/internal/store"
+	"github.com/tridentd/tridentd/internal/client/bucketport"
 )
+
+// renewBefore is how long before their expiry credentials are replaced. It covers a slow request and a clock that is off.
+const renewBefore = 5 * time.Minute
 
 // params are the query parameters of a URL.
 type params struct {
@@ -56,6 +61,9 @@ func dial(ctx context.Context, u *url.URL) (store.Driver, error) {
 	if err != nil {
 		return nil, err
 	}
+	if issuer := bucketport.From(ctx).Issuer; issuer != nil {
+		cfg.Credentials = issued{issuer}
+	}
 	client := s3.NewFromConfig(cfg, func(o *s3.Options) {
 		o.UseAccelerate = p.accelerate
 		o.EndpointOptions.DisableHTTPS = p.disableHTTPS
@@ -68,7 +76,7 @@ func dial(ctx context.Context, u *url.URL) (store.Driver, error) {
 	uploader := transfermanager.New(client, func(o *transfermanager.Options) {
 		o.Concurrency, o.RequestChecksumCalculation = store.Parallel, cfg.RequestChecksumCalculation
 	})
-	return &driver{client: client, uploader: uploader, bucket: u.Host, sse: p.sse, kmsKey: p.kmsKey}, nil
+	return &driver{client: client, uploader: uploader, bucket: u.Host, sse: p.sse, kmsKey: p.kmsKey, copyPart: copyPartSize}, nil
 }
 
 func (p *params) set(name, value string) (known bool, err error) {
@@ -148,8 +156,8 @@ func (p *params) set(name, value string) (known bool, err error) {
 	return true, err
 }
 
-// config loads the SDK's configuration. With a role, the other parameters configure the STS client that assumes it, and
-// the S3 client inherits only the region.
+// config loads the SDK's configuration. With a role, the parameters other than the endpoint also configure the STS
+// client that assumes it.
 func (p *params) config(ctx context.Context) (aws.Config, error) {
 	load := func(opts config.LoadOptions) (aws.Config, error) {
 		return config.LoadDefaultConfig(ctx, func(o *config.LoadOptions) error {
@@ -158,6 +166,7 @@ func (p *params) config(ctx context.Context) (aws.Config, error) {
 		})
 	}
 	opts := p.load
+	opts.CredentialsCacheOptions = func(o *aws.CredentialsCacheOptions) { o.ExpiryWindow = renewBefore }
 	if p.role != "" {
 		base, err := load(opts)
 		if err != nil {
@@ -166,8 +175,7 @@ func (p *params) config(ctx context.Context) (aws.Config, error) {
 		if base.Region == "" {
 			return aws.Config{}, errors.New("assuming a role requires a region")
 		}
-		role := stscreds.NewAssumeRoleProvider(sts.NewFromConfig(base), p.role)
-		opts = config.LoadOptions{Region: base.Region, Credentials: role}
+		opts.Credentials = stscreds.NewAssumeRoleProvider(sts.NewFromConfig(base), p.role)
 	}
 	var limiter retry.RateLimiter = ratelimit.None
 	if p.retryTokens > 0 {

@@ -28,10 +28,15 @@ func options(t *testing.T, query string) s3.Options {
 
 func TestEndpointParameters(t *testing.T) {
 	s3test.New(t) // for its environment
-	o := options(t, "region=us-east-2&fips=true&dualstack=1&accelerate=true&disable_https=true&s3ForcePathStyle=true")
-	if e := o.EndpointOptions; o.Region != "us-east-2" || !o.UseAccelerate || !o.UsePathStyle || !e.DisableHTTPS ||
-		e.UseFIPSEndpoint != aws.FIPSEndpointStateEnabled || e.UseDualStackEndpoint != aws.DualStackEndpointStateEnabled {
-		t.Errorf("options are %+v", o)
+	const query = "region=us-east-2&fips=true&dualstack=1&accelerate=true&disable_https=true&s3ForcePathStyle=true" +
+		"&request_checksum_calculation=when_required"
+	for _, role := range []string{"", "&role=arn:aws:iam::1:role/r"} {
+		o := options(t, query+role)
+		if e := o.EndpointOptions; o.Region != "us-east-2" || !o.UseAccelerate || !o.UsePathStyle || !e.DisableHTTPS ||
+			e.UseFIPSEndpoint != aws.FIPSEndpointStateEnabled || e.UseDualStackEndpoint != aws.DualStackEndpointStateEnabled ||
+			o.RequestChecksumCalculation != aws.RequestChecksumCalculationWhenRequired {
+			t.Errorf("with %q, the options are %+v", role, o)
+		}
 	}
 }
 

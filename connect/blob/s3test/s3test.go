@@ -23,13 +23,15 @@ import (
 const Bucket = "backups"
 
 // Server serves one bucket with path-style addressing. It supports listing (in pages of three), reads, conditional
-// single and multipart uploads, copies and deletes.
+// single and multipart uploads and copies, and deletes.
 type Server struct {
 	*httptest.Server
 	// Refuse may return a status and an S3 error code to reject a request with. Set it before sending the requests.
 	Refuse func(r *http.Request) (status int, code string)
 	// Unconditional makes the server ignore the condition that an object must not exist, as some servers do.
 	Unconditional bool
+	// CopyLimit, unless 0, is the most bytes that one request may copy.
+	CopyLimit int
 
 	mu      sync.Mutex
 	objects map[string][]byte
@@ -106,7 +108,7 @@ type s3Complete struct {
 }
 
 type s3Copy struct {
-	XMLName            xml.Name `xml:"CopyObjectResult"`
+	XMLName            xml.Name
 	ETag, LastModified string
 }
 
@@ -175,8 +177,22 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			fail(http.StatusNotFound, "NoSuchKey")
 			return
 		}
-		s.objects[key] = b
-		answer(w, s3Copy{ETag: `"x"`, LastModified: written})
+		var first, last int
+		if _, err := fmt.Sscanf(r.Header.Get("X-Amz-Copy-Source-Range"), "bytes=%d-%d", &first, &last); err == nil {
+			b = b[first : last+1 : len(b)]
+		}
+		if 0 < s.CopyLimit && s.CopyLimit < len(b) {
+			fail(http.StatusBadRequest, "InvalidRequest")
+			return
+		}
+		result := "CopyObjectResult"
+		if n, err := strconv.Atoi(q.Get("partNumber")); uploading && err == nil {
+			parts[n] = b
+			result = "CopyPartResult"
+		} else {
+			s.objects[key] = b
+		}
+		answer(w, s3Copy{XMLName: xml.Name{Local: result}, ETag: `"x"`, LastModified: written})
 	case r.Method == http.MethodPut:
 		body, err := bodyOf(r)
 		if err != nil {

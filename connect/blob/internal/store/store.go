@@ -11,11 +11,13 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"unicode/utf8"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/bucket"
 	"github.com/tridentd/tridentd/internal/base/sorting"
+	"github.com/tridentd/tridentd/internal/client/bucketport"
 )
 
 // Parallel is the number of parts of one object that a Driver uploads at once. It bounds the memory of an upload.
@@ -41,6 +43,12 @@ type Driver interface {
 	Cause(err error) Cause
 }
 
+// CredentialCache is a Driver that can obtain new credentials.
+type CredentialCache interface {
+	// ExpireCredentials makes the next request obtain new credentials, even if the current ones seem to be valid.
+	ExpireCredentials()
+}
+
 // Query selects what Driver.List returns.
 type Query struct {
 	Prefix string
@@ -54,8 +62,9 @@ type Query struct {
 type Bucket struct {
 	driver watched
 	name   string
-	root   string // precedes every key
-	home   string // the prefix below root that the caller uses; the credentials may be limited to it
+	root   string   // precedes every key
+	home   string   // the prefix below root that the caller uses; the credentials may be limited to it
+	worked sync.Map // the names of the operations that have succeeded
 }
 
 var _ bucket.Copier = (*Bucket)(nil)
@@ -91,8 +100,12 @@ func (dial Dialer) open(ctx context.Context, u *url.URL, name, home string) (buc
 		return nil, permanent(batch.CodeConfiguration, fmt.Errorf("%s: %w", name, err), remedyURL)
 	}
 	b := &Bucket{driver: watched{d}, name: name, root: root, home: home}
+	if bucketport.From(ctx).Unchecked {
+		return b, nil
+	}
 	switch err := b.probe(ctx); {
 	case err == nil:
+		b.succeeded("list")
 		return b, nil
 	case b.cause(err) == NotFound:
 		return nil, errors.Join(b.missing(nil), b.Close())
@@ -144,6 +157,7 @@ func (b *Bucket) list(ctx context.Context, prefix, delimiter string) ([]bucket.O
 	objects, prefixes, err := b.driver.List(ctx, Query{Prefix: b.root + prefix, Delimiter: delimiter})
 	switch {
 	case err == nil:
+		b.succeeded("list")
 		return objects, prefixes, nil
 	case b.cause(err) != NotFound:
 		return nil, nil, b.failed("list", prefix, err)
@@ -163,6 +177,7 @@ func (b *Bucket) Open(ctx context.Context, key string) (io.ReadCloser, error) {
 	if err != nil {
 		return nil, b.failedOn(ctx, "read", key, err)
 	}
+	b.succeeded("read")
 	return &reader{r, b, key}, nil
 }
 
@@ -196,6 +211,7 @@ func (b *Bucket) Create(ctx context.Context, key string, r io.Reader) error {
 	case err != nil:
 		return b.failed("write", key, err)
 	}
+	b.succeeded("write")
 	return nil
 }
 
@@ -226,6 +242,7 @@ func (b *Bucket) Copy(ctx context.Context, to, from string) error {
 	if err := b.driver.Copy(ctx, b.root+to, b.root+from); err != nil {
 		return b.failedOn(ctx, "copy", from, err)
 	}
+	b.succeeded("copy")
 	return nil
 }
 
@@ -234,10 +251,10 @@ func (b *Bucket) Delete(ctx context.Context, key string) error {
 	if err := b.checkKeys("delete", key); err != nil {
 		return err
 	}
-	if err := b.driver.Delete(ctx, b.root+key); err != nil {
-		if err = b.failedOn(ctx, "delete", key, err); !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
+	if err := b.driver.Delete(ctx, b.root+key); err == nil {
+		b.succeeded("delete")
+	} else if err = b.failedOn(ctx, "delete", key, err); !errors.Is(err, fs.ErrNotExist) {
+		return err
 	}
 	return nil
 }
