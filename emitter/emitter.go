@@ -101,7 +101,7 @@ type Emitter interface {
 	// for new partitions, include their ends, and offer them through Discovered.
 	Ends(ctx context.Context) (map[batch.Partition]int64, error)
 
-	// Err returns an unrecoverable failure that was detected in the background, or nil.
+	// Err returns a failure that was detected in the background, or nil. It may be transient: see batch.KindOf.
 	Err() error
 
 	// Close stops all background work. It returns when that work has stopped or ctx is done.

@@ -69,6 +69,9 @@ type Content struct {
 	Used    []string // CSV: other names that the pipeline reads; they help to find the header line
 	// Nulls is true if empty CSV cells are nulls. By default, a row of only empty cells is then a record.
 	Nulls bool
+	// NullRows is true if a CSV row can have only nulls. By default, a row with a separator between all columns and nothing
+	// else then stops the run, because it may also be an unused row of a spreadsheet.
+	NullRows bool
 }
 
 // Detecting is a Source that detects how its input is written.

@@ -33,7 +33,7 @@ type Survey struct {
 	IsFile bool
 	// Turn is the index of a file in the order in which the source applies its files if Env.OrderMatters is set.
 	Turn int
-	// AnyOrder says that the user accepts the order in which the source's files have been read.
+	// AnyOrder says that the user accepts the order in which the source's partitions have been read.
 	AnyOrder bool
 	// Modified is when a file was last written; zero if it is empty, or that is unknown.
 	Modified time.Time

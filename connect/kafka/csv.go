@@ -11,30 +11,49 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/internal/format/csvscan"
 	"github.com/tridentd/tridentd/internal/format/delimited"
-	"github.com/tridentd/tridentd/internal/format/jsonscan"
 )
 
 // CSVFormat reads and writes structs as records that are each one row of CSV without a header, as in ksqlDB's format
-// DELIMITED. It is a codec.Decoder and a codec.Encoder.
+// DELIMITED. It is a codec.Decoder, a codec.Encoder and a KeyFormat.
 type CSVFormat[T any] struct {
-	decoder   codec.Decoder[T]
-	columns   []string
-	separator byte
+	decoder  codec.Decoder[T]
+	columns  []string
+	settings csvscan.Settings
 }
 
 // CSV returns the format for records with the given columns, in that order. They match the fields of T as for
 // codec.CSV, which also says how cells are read, except that bytes are in base64. A null, or a column that T lacks, is
-// written as an empty cell.
+// written as an empty cell. A time with the tag trident_unit is written as a number, and must be a whole number of units.
 func CSV[T any](columns ...string) CSVFormat[T] {
-	return CSVFormat[T]{decoder: codec.CSV[T](), columns: slices.Clone(columns), separator: ','}
+	return CSVFormat[T]{decoder: codec.CSV[T](), columns: slices.Clone(columns)}
 }
 
 // Separator returns a copy of the format with another separator than the comma.
-func (f CSVFormat[T]) Separator(c byte) CSVFormat[T] { f.separator = c; return f }
+func (f CSVFormat[T]) Separator(c byte) CSVFormat[T] {
+	f.settings.Separator = string([]byte{c})
+	return f
+}
+
+// Decimal returns a copy of the format that reads numbers with a decimal mark, "." or ",". Without it, a number such as
+// 1,250 is a bad record.
+func (f CSVFormat[T]) Decimal(mark string) CSVFormat[T] { f.settings.Decimal = mark; return f }
+
+// Quotes returns a copy of the format that reads quotes as file.Format.Quotes says: "strict", "bare" or "none".
+func (f CSVFormat[T]) Quotes(rule string) CSVFormat[T] { f.settings.Quotes = rule; return f }
+
+// Escape returns a copy of the format that reads backslashes as file.Format.Escape says: "none" or "backslash".
+func (f CSVFormat[T]) Escape(rule string) CSVFormat[T] { f.settings.Escape = rule; return f }
+
+// Spaces returns a copy of the format that reads the spaces around a text by a rule: "keep", the default, or "trim".
+func (f CSVFormat[T]) Spaces(rule string) CSVFormat[T] { f.settings.Spaces = rule; return f }
+
+func (f CSVFormat[T]) dialect() csvscan.Dialect {
+	return csvscan.Dialect{Origin: csvscan.RecordValue}.With(f.settings)
+}
 
 // Describe implements codec.Decoder.
 func (f CSVFormat[T]) Describe() string {
-	return fmt.Sprintf("%s separator %q columns %q", f.decoder.Describe(), f.separator, f.columns)
+	return f.decoder.Describe() + " " + f.dialect().Describe(f.columns)
 }
 
 // CSV implements codec.Decoder. It is false, because the records need no header line.
@@ -47,16 +66,16 @@ func (f CSVFormat[T]) Err() error {
 		return err
 	case len(f.columns) == 0:
 		return errors.New("kafka.CSV needs the names of the columns")
-	case slices.Contains([]byte("\x00\"\r\n"), f.separator):
-		return fmt.Errorf("%q is not a valid separator", f.separator)
+	}
+	if err := f.settings.Check(); err != nil {
+		return err
 	}
 	return f.decoder.New().Begin(f.columns)
 }
 
 // New implements codec.Decoder.
 func (f CSVFormat[T]) New() codec.Decode[T] {
-	dialect := csvscan.Dialect{Separator: f.separator, Decimal: '.'}
-	row := batch.Record{Headers: []batch.Header{{Key: csvscan.DialectHeader, Value: dialect.Encode()}}}
+	row := batch.Record{Headers: []batch.Header{{Key: csvscan.DialectHeader, Value: f.dialect().Encode()}}}
 	return &csvRecords[T]{rows: f.decoder.New(), columns: f.columns, row: row, binary: binaryFields(reflect.TypeFor[T]())}
 }
 
@@ -103,50 +122,4 @@ func (d *csvRecords[T]) Decode(r *batch.Record, into *T) error {
 		field.SetBytes(decoded)
 	}
 	return nil
-}
-
-// Writer implements codec.Encoder.
-func (f CSVFormat[T]) Writer(string) (codec.Encode[T], codec.Head, error) {
-	if err := f.Err(); err != nil {
-		return nil, nil, err
-	}
-	toJSON, err := codec.EncodeJSON[T]()
-	if err != nil {
-		return nil, nil, err
-	}
-	header := csvscan.NewHeader(f.columns)
-	return func(dst []byte, v T) ([]byte, error) {
-		object, err := toJSON(nil, v)
-		if err != nil {
-			return nil, err
-		}
-		cells := make([][]byte, len(f.columns))
-		jsonscan.Members(object, func(name, field jsonscan.Field) bool {
-			if i := header.Find(string(name.Raw)); i >= 0 {
-				cells[i] = f.cell(field)
-			}
-			return true
-		})
-		if dst == nil {
-			dst = []byte{} // a row with one empty cell is not null
-		}
-		for i, cell := range cells {
-			if i > 0 {
-				dst = append(dst, f.separator)
-			}
-			dst = append(dst, cell...)
-		}
-		return dst, nil
-	}, nil, nil
-}
-
-func (f CSVFormat[T]) cell(field jsonscan.Field) []byte {
-	if field.Kind == jsonscan.Null {
-		return nil
-	}
-	text := field.Raw
-	if field.Kind == jsonscan.String {
-		text, _ = jsonscan.Unescape(nil, field.Raw) // our own encoder wrote it, so it is valid
-	}
-	return delimited.AppendCell(nil, text, f.separator)
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 )
 
-// KeyFormat encodes the keys of records. Serde and the results of schema.Avro and schema.Protobuf implement it.
+// KeyFormat encodes the keys of records. Serde and the results of CSV, schema.Avro and schema.Protobuf implement it.
 type KeyFormat[K any] interface {
 	// Describe identifies the format and its schema.
 	Describe() string

@@ -207,6 +207,11 @@ func (s Source) Opaque() Source { s.cfg.Mode = kafka.Opaque; return s }
 // ReadUncommitted also reads the records of open and aborted transactions (isolation.level=read_uncommitted).
 func (s Source) ReadUncommitted() Source { s.cfg.Isolation = kafka.ReadUncommitted; return s }
 
+// OrderByArrival applies the records of different partitions as they arrive. By default, if a result depends on their
+// order, the source merges its partitions by timestamp where keys may have moved, as after a topic has grown. That is slow
+// if the producers spread each key over several partitions. With this option, an older record of such a key can win.
+func (s Source) OrderByArrival() Source { s.cfg.OrderByArrival = true; return s }
+
 // DiscoverEvery sets the interval between checks for new partitions and topics. The default is 10 s.
 func (s Source) DiscoverEvery(d time.Duration) Source { s.cfg.DiscoverEvery = d; return s }
 

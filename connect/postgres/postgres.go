@@ -48,6 +48,9 @@ type Database struct {
 	// IgnoreRowSecurity acknowledges that the pipeline's readers see all rows of tables with row-level security. By
 	// default such a table is refused. To acknowledge only some, take them from a copy of the Database.
 	IgnoreRowSecurity bool
+	// IgnoreChildren reads tables without the rows of their inheritance children, as ONLY does in SQL. By default a table
+	// that has children is refused. The partitions of a table are always read with it.
+	IgnoreChildren bool
 	// CompareAsText accepts that the pipeline compares the exact texts of columns for which the database ignores
 	// differences, as for citext or a nondeterministic collation. By default a table with such a field is refused.
 	CompareAsText bool
@@ -59,7 +62,7 @@ func (d Database) Table(name string) emitter.Source {
 	db := pgsource.Database{
 		URL: d.URL, PasswordFile: d.PasswordFile, Connection: d.Connection, Publication: d.Publication,
 		Resync: d.ResyncOnGap, Poll: d.CheckEvery, Follow: d.FollowSchema, IgnoreRowSecurity: d.IgnoreRowSecurity,
-		CompareAsText: d.CompareAsText,
+		CompareAsText: d.CompareAsText, IgnoreChildren: d.IgnoreChildren,
 	}
 	return table{db.Source(name)}
 }
@@ -78,6 +81,7 @@ func (t table) Declaration(source string) receiver.Table {
 	db := server.(pgsource.Database)
 	return receiver.Table{
 		Source: source, Follows: db.Follow, IgnoresRowSecurity: db.IgnoreRowSecurity, ComparesAsText: db.CompareAsText,
+		IgnoresChildren: db.IgnoreChildren,
 	}
 }
 

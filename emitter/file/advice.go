@@ -25,6 +25,10 @@ func headerLineSetting(line int) phrase.Setting {
 	return phrase.Option("header_line", strconv.Itoa(line)).InGo(fmt.Sprintf("file.Format.HeaderLine = %d", line))
 }
 
+func blankRowsSetting(rule string) phrase.Setting {
+	return phrase.Option("blank_rows", rule).Where("under file").InGo(fmt.Sprintf("file.Format.BlankRows = %q", rule))
+}
+
 func compressionSetting(name string) phrase.Setting {
 	return phrase.Option("compression", name).InGo(fmt.Sprintf("file.Format.Compression = %q", name))
 }

@@ -59,6 +59,10 @@ func (s shedder) Forget(archived []batch.Partition) {
 func (e *Emitter) attachArchive(ctx context.Context) {
 	if link := archive.FromContext(ctx); link.Attach != nil {
 		e.archive = link.Reader
+		e.storeUnread = link.SaveUnread
+		for _, file := range link.Unread {
+			e.unread[batch.Partition{Source: e.id, Topic: file.Topic, Number: file.Number}] = file.Offset
+		}
 		link.Attach(shedder{e})
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+
+	"github.com/tridentd/tridentd/internal/base/timefmt"
 )
 
 // containerReader delivers the header and the records of a Container, each after its length as a big-endian uint32.
@@ -29,7 +31,7 @@ func openContainer(container Container, f *os.File, size int64, memory *sharedMe
 	c := &containerReader{container: container, file: meteredFile{File: f, memory: memory}, size: size}
 	memory.add(c)
 	memory.run(c, func() { c.header, c.err = c.open() })
-	c.frame(fmt.Appendf(nil, "%q", c.header))
+	c.frame(fmt.Appendf(nil, "%q", timefmt.WithoutLocalMarks(c.header)))
 	return c, c.err
 }
 

@@ -68,6 +68,7 @@ func (c *cutter) detect(whole bool) error {
 			return err
 		}
 		d, c.otherHeader = t.dialect(known), t.otherHeader
+		d.refusesNullRows = c.content.NullRows
 	} else {
 		d = detectJSON(sample, whole)
 	}
@@ -123,7 +124,7 @@ func detectCSV(sample []byte, whole bool, f clues) (*table, error) {
 // dialect returns the dialect that reads a file as the table does.
 func (t *table) dialect(c clues) dialect {
 	d := dialect{syntax: csvRows, cr: t.scan.CR, skip: t.above}
-	d.setSeparator(t.scan.Sep())
+	d.csv = d.csv.WithSeparator(t.scan.Sep())
 	if t.header < len(t.rows) {
 		if t.header > 0 {
 			d.skip = t.rows[t.header].line
@@ -141,7 +142,7 @@ func bestTable(sample []byte, whole, cr bool, f clues) (*table, error) {
 		separators, above = []byte{sep}, 1
 	}
 	if f.Separator != "" {
-		separators = []byte{f.separator()}
+		separators = []byte{f.csv().Sep()}
 	}
 	if f.HeaderLine > 0 {
 		above = f.HeaderLine - 1
@@ -195,7 +196,7 @@ func separatorLine(line []byte) (sep byte, ok bool) {
 		return 0, false
 	}
 	sep = line[len(prefix)]
-	return sep, validSeparator(sep) && len(bytes.Trim(line[len(prefix):], string(sep)+`" `)) == 0
+	return sep, csvscan.IsSeparator(sep) && len(bytes.Trim(line[len(prefix):], string(sep)+`" `)) == 0
 }
 
 // table is the sample of a CSV file, parsed with one separator.
@@ -367,12 +368,9 @@ func (t *table) decimalMark(want emitter.Content) byte {
 
 // numberColumns returns the columns that the pipeline declares as numbers, or all if it declares no column.
 func (t *table) numberColumns(want emitter.Content) (columns []int) {
-	numbers := map[string]bool{}
-	for _, name := range want.Numbers {
-		numbers[csvscan.Fold(name)] = true
-	}
+	numbers := csvscan.NewHeader(want.Numbers)
 	for i, name := range t.rows[t.header].cells {
-		if len(want.Columns) == 0 || numbers[csvscan.Fold(csvscan.Name(string(name), i))] {
+		if len(want.Columns) == 0 || numbers.Find(csvscan.Name(string(name), i)) != csvscan.Missing {
 			columns = append(columns, i)
 		}
 	}

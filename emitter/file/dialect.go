@@ -1,6 +1,7 @@
 package file
 
 import (
+	"bytes"
 	"fmt"
 	"net/url"
 	"strconv"
@@ -30,6 +31,9 @@ type dialect struct {
 	csv      csvscan.Dialect
 	skip     int  // the number of lines above the header
 	blanks   bool // blank CSV rows are records
+	// refusesNullRows says that a CSV row with only the separators between its columns stops the run. Other blank rows
+	// are skipped.
+	refusesNullRows bool
 	// upgraded is the number of bytes that were read with the plain syntax before the file switched to this one, or 0.
 	// Such a file keeps its numbering: later blank lines still use up offsets, although they produce no records.
 	upgraded int64
@@ -68,22 +72,14 @@ func (d dialect) with(s Source) dialect {
 	switch d.syntax {
 	case plain:
 	case csvRows:
-		if f.Separator != "" {
-			d.setSeparator(f.separator())
-		}
+		d.csv = d.csv.With(f.csv())
 		if f.HeaderLine > 0 {
 			d.skip = f.HeaderLine - 1
 		}
-		if f.Decimal != "" {
-			d.csv.Decimal = f.Decimal[0]
-		}
-		if f.Spaces != "" {
-			d.csv.Trim = f.Spaces == "trim"
-		}
 		if f.BlankRows != "" || s.content.Nulls {
 			d.blanks = f.BlankRows != "skip"
+			d.refusesNullRows = false
 		}
-		d.csv = f.quoting(d.csv)
 		if len(s.columns) > 0 {
 			d.columns, d.headerless = joinColumns(s.columns), f.HeaderLine == 0
 		}
@@ -95,11 +91,9 @@ func (d dialect) with(s Source) dialect {
 	return d
 }
 
-func (d *dialect) setSeparator(sep byte) {
-	d.csv.Separator = sep
-	if sep == ',' {
-		d.csv.Separator = 0
-	}
+// mayBeNulls reports whether a blank CSV row could be a record of nulls, in a file with the given number of columns.
+func (d dialect) mayBeNulls(row []byte, columns int) bool {
+	return d.refusesNullRows && len(row) == columns-1 && bytes.Count(row, []byte{d.csv.Sep()}) == len(row)
 }
 
 // byLine reports whether records end with a line end.
@@ -150,6 +144,7 @@ func (id identity) String() string {
 	add(id.csv.Trim, "trim")
 	add(id.skip > 0, "skip=%d", id.skip)
 	add(id.blanks, "blanks")
+	add(id.refusesNullRows, "nullrows")
 	add(id.csv.Quotes != csvscan.StrictQuotes, "quotes=%s", id.csv.Quotes)
 	add(id.csv.Backslash, "backslash")
 	add(id.columns != "", "columns=%s", id.columns)
@@ -191,6 +186,8 @@ func parseIdentity(s string) (identity, error) {
 			id.skip = int(n)
 		case "blanks":
 			id.blanks = true
+		case "nullrows":
+			id.refusesNullRows = true
 		case "quotes":
 			id.csv.Quotes, _ = csvscan.QuotesNamed(value)
 		case "backslash":

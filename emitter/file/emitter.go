@@ -1,6 +1,7 @@
 package file
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,6 +46,8 @@ type Emitter struct {
 	archive func() archive.Reader
 	// archiveDue is archive.Source.Due.
 	archiveDue atomic.Bool
+	// storeUnread is archive.Link.SaveUnread. Open sets it, unless there is no store.
+	storeUnread func(context.Context, []archive.Unread) error
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -78,8 +81,15 @@ type Emitter struct {
 	grown    []*partition        // those that notifications have woken since the last call of rest
 	doubts   []doubt             // see findDoubts
 
+	// unread has the notes of this run and of earlier ones: by file, the result of partition.lastUnread.
+	unread        map[batch.Partition]int64
+	unreadChanged bool  // since it was last stored
+	saveErr       error // see reportSave
+
 	// sequence has the admitted files in the order in which they are applied.
 	sequence []*partition
+	// columnsDiffer is the result of waitingColumnsDiffer when sequence was made.
+	columnsDiffer bool
 	// committed is the number of files at the start of sequence that have committed as far as the next one waits for.
 	committed int
 
@@ -110,7 +120,7 @@ func newEmitter(id string, r *reading, env emitter.Env) *Emitter {
 		id: id, source: r, dir: env.Dir, log: env.Logger, ready: make(chan struct{}, 1), aligned: env.Aligned,
 		recorded: map[batch.Partition]string{}, parts: map[batch.Partition]*partition{}, polled: make(chan struct{}),
 		begun: map[string]bool{}, idle: env.Idle, pinned: map[*partition]*os.File{}, oldDirs: map[string][]string{},
-		unbegun: map[string]time.Time{}, pacer: env.Pacer,
+		unbegun: map[string]time.Time{}, pacer: env.Pacer, unread: map[batch.Partition]int64{},
 	}
 	e.inOrder = env.OrderMatters && !env.Aligned // a transaction needs all its files at once
 	e.work.L = &e.mu
@@ -291,20 +301,23 @@ func (e *Emitter) Ack(_ batch.Txid, ranges []batch.Range) {
 // surface makes Err return a file's permanent error, once all records before the error have committed. That way, what
 // commits before the pipeline stops does not depend on how far the workers had read ahead.
 func (e *Emitter) surface(f *partition) {
+	if batch.CodeOf(f.failed) == batch.CodeFileMissing {
+		e.noteUnread(f)
+	}
 	if f.failed != nil && f.acked >= f.next && e.err == nil {
 		e.err = f.failed
 		e.signal()
 	}
 }
 
-// Err returns a permanent error once all records before it have committed.
+// Err returns a permanent error once all records before it have committed, or the failure to store the notes of unread files.
 func (e *Emitter) Err() error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.err != nil || e.replaying {
 		return e.err
 	}
-	return e.refused
+	return cmp.Or(e.refused, e.saveErr)
 }
 
 // Status lists the admitted files.
@@ -468,11 +481,12 @@ func (e *Emitter) Close(ctx context.Context) error {
 	case <-ctx.Done():
 		return fmt.Errorf("source %s: closing: %w", e.id, context.Cause(ctx))
 	}
+	saveErr := e.saveUnread(ctx)
 	e.looking.Lock()
 	defer e.looking.Unlock()
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	errs := []error{e.cursors.close()}
+	errs := []error{saveErr, e.cursors.close()}
 	for _, f := range e.pinned { // order: as below
 		errs = append(errs, f.Close())
 	}

@@ -1,9 +1,8 @@
 package file
 
 import (
+	"cmp"
 	"fmt"
-	"slices"
-	"strings"
 
 	"github.com/tridentd/tridentd/internal/format/csvscan"
 )
@@ -38,37 +37,22 @@ type SettingError struct {
 	Want    string
 }
 
-func (e *SettingError) Error() string {
-	return fmt.Sprintf("%s is %q, expected %s", e.Setting, e.Value, e.Want)
-}
+func (e *SettingError) Error() string { return (*csvscan.SettingError)(e).Error() }
 
 // Validate returns a *SettingError for the first invalid field.
 func (f Format) Validate() error {
-	for _, s := range []struct {
-		name, value string
-		allowed     []string
-	}{
-		{"compression", f.Compression, []string{"none", "gzip", "zstd", "bzip2", "lz4"}},
-		{"line_end", f.LineEnd, []string{"lf", "cr"}},
-		{"decimal", f.Decimal, []string{".", ","}},
-		{"spaces", f.Spaces, []string{"trim", "keep"}},
-		{"blank_rows", f.BlankRows, []string{"skip", "keep"}},
-		{"quotes", f.Quotes, []string{"strict", "bare", "none"}},
-		{"escape", f.Escape, []string{"none", "backslash"}},
-		{"layout", f.Layout, []string{"lines", "array", "values"}},
-	} {
-		if s.value != "" && !slices.Contains(s.allowed, s.value) {
-			return &SettingError{s.name, s.value, `"` + strings.Join(s.allowed, `" or "`) + `"`}
-		}
+	invalid := cmp.Or(
+		csvscan.CheckChoice("compression", f.Compression, "none", "gzip", "zstd", "bzip2", "lz4"),
+		csvscan.CheckChoice("line_end", f.LineEnd, "lf", "cr"),
+		csvscan.CheckChoice("blank_rows", f.BlankRows, "skip", "keep"),
+		csvscan.CheckChoice("layout", f.Layout, "lines", "array", "values"),
+		f.csv().Check(),
+	)
+	if invalid != nil {
+		return (*SettingError)(invalid)
 	}
 	if _, ok := encodingNamed(canonicalEncoding(f.Encoding)); !ok {
 		return &SettingError{"encoding", f.Encoding, "a name such as utf-8, utf-16le, windows-1252, shift_jis or cp850"}
-	}
-	if f.Separator != "" && !validSeparator(f.separator()) {
-		return &SettingError{"separator", f.Separator, `one ASCII character other than a quote or a line end, or "tab"`}
-	}
-	if f.Escape == "backslash" && f.separator() == '\\' {
-		return &SettingError{"separator", f.Separator, "a character other than the escape"}
 	}
 	if f.HeaderLine < 0 {
 		return &SettingError{"header_line", fmt.Sprint(f.HeaderLine), "a line number from 1"}
@@ -76,26 +60,12 @@ func (f Format) Validate() error {
 	return nil
 }
 
+// csv returns the settings that files share with topics.
+func (f Format) csv() csvscan.Settings {
+	return csvscan.Settings{Separator: f.Separator, Decimal: f.Decimal, Spaces: f.Spaces, Quotes: f.Quotes, Escape: f.Escape}
+}
+
 // quoting returns d with the quotes and the escape that f sets.
 func (f Format) quoting(d csvscan.Dialect) csvscan.Dialect {
-	if quotes, ok := csvscan.QuotesNamed(f.Quotes); ok {
-		d.Quotes = quotes
-	}
-	if f.Escape != "" {
-		d.Backslash = f.Escape == "backslash"
-	}
-	return d
+	return d.With(csvscan.Settings{Quotes: f.Quotes, Escape: f.Escape})
 }
-
-// separator returns the separator, or 0 if it is not set or not a single byte.
-func (f Format) separator() byte {
-	switch {
-	case f.Separator == "tab" || f.Separator == `\t`:
-		return '\t'
-	case len(f.Separator) == 1:
-		return f.Separator[0]
-	}
-	return 0
-}
-
-func validSeparator(b byte) bool { return b > 0 && b < 0x80 && b != '"' && b != '\r' && b != '\n' }

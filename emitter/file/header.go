@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/tridentd/tridentd/internal/format/csvscan"
 )
@@ -193,12 +194,14 @@ func (r *row) count(names []string) (n int) {
 	if len(names) == 0 {
 		return 0
 	}
-	folded := make(map[string]bool, len(r.cells))
-	for _, cell := range r.cells {
-		folded[csvscan.Fold(string(cell))] = true
+	cells := make([]string, len(r.cells))
+	for i, cell := range r.cells {
+		cells[i] = string(cell)
 	}
+	header := csvscan.NewHeader(cells)
 	for _, name := range names {
-		if folded[csvscan.Fold(name)] {
+		at := header.Find(name)
+		if at == csvscan.Twice || at >= 0 && strings.TrimSpace(cells[at]) != "" {
 			n++
 		}
 	}

@@ -47,6 +47,7 @@ func (e *Emitter) refuseMissing(s *search) error {
 func (e *Emitter) findLost(unlisted []batch.Position) (lost []batch.Position, refusal error) {
 	lost = slices.DeleteFunc(slices.Clone(unlisted), func(p batch.Position) bool { return !e.hasLostLines(p) })
 	if len(lost) == 0 || e.source.ignoresLostLines {
+		e.forgetUnlisted()
 		return lost, nil
 	}
 	first := lost[0]
@@ -56,15 +57,28 @@ func (e *Emitter) findLost(unlisted []batch.Position) (lost []batch.Position, re
 		cause = fmt.Errorf("%w; %d files are gone with unread records, and the next is %s", cause, len(lost), lost[1].Topic)
 		restore = "put the files back"
 	}
+	if e.rotates() {
+		restore += ", or if the log has been created again, " + findRotatedFile
+	}
 	f := &partition{id: first.Partition, location: location{name: first.Topic}, acked: first.Next}
 	return lost, e.lostLines(f, cause, restore)
 }
 
-// hasLostLines reports whether an unlisted position proves that its file had unread records, and the file is gone. That
-// is no loss if the source's paths have ceased to cover the file. For a temporary name, see refuseIncomplete.
+// hasLostLines reports whether a note or an unlisted position proves that a file had unread bytes, and the file is gone.
+// That is no loss if the source's paths have ceased to cover the file. For a temporary name, see refuseIncomplete.
 func (e *Emitter) hasLostLines(p batch.Position) bool {
+	if !e.source.matches(p.Topic) || temporary(p.Topic) {
+		return false
+	}
+	e.mu.Lock()
+	isNoted := e.hasNoteFrom(p)
+	e.mu.Unlock()
+	if isNoted && e.rotates() { // no file holds the generation, whatever its log has by now
+		return true
+	}
 	id, _ := parseIdentity(p.Identity) // restore has checked it
-	if !id.more || !e.source.matches(p.Topic) || temporary(p.Topic) || e.isSuperseded(p.Partition) {
+	hasUnread := isNoted || id.more
+	if !hasUnread || e.isSuperseded(p.Partition) {
 		return false
 	}
 	_, err := os.Stat(resolve(e.dir, p.Topic)) // if a log exists, refuseMissing has judged its generations
@@ -78,9 +92,10 @@ func (e *Emitter) isSuperseded(p batch.Partition) bool {
 	})
 }
 
-// refuseUnreadRest stops the run if a generation that no file holds had grown since it was read. pinned is the file that
-// has held it. After copytruncate that file has another content, and shows nothing.
-func (e *Emitter) refuseUnreadRest(s *search, f *partition, pinned *os.File) {
+// checkUnreadRest notes that a generation which no file holds had grown since it was read, and stops the run when a second
+// search misses it. pinned is the file that has held it. After copytruncate that file has another content, and shows nothing.
+func (e *Emitter) checkUnreadRest(s *search, g *generation, pinned *os.File) {
+	f := g.f
 	info, err := pinned.Stat()
 	if err != nil || e.source.ignoresLostLines || s.unsettled {
 		return
@@ -93,8 +108,17 @@ func (e *Emitter) refuseUnreadRest(s *search, f *partition, pinned *os.File) {
 	if f.info == nil || info.Size() <= max(f.info.Size(), f.mark.bytes) {
 		return
 	}
+	if !f.open { // otherwise a worker can still read the rest
+		f.hasGrown = true
+		e.noteUnread(f) // the next generation may commit before the second search
+	}
+	if !g.gone {
+		return
+	}
 	cause := fmt.Errorf("the log was rotated or deleted with further lines after %d records, and the old file cannot be found", f.next)
-	e.refused = cmp.Or(e.refused, e.lostLines(f, cause, findRotatedFile))
+	f.failed = e.lostLines(f, cause, findRotatedFile)
+	e.noteUnread(f)
+	e.refused = cmp.Or(e.refused, f.failed)
 	e.signal()
 }
 

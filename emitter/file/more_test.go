@@ -82,3 +82,17 @@ func moreFlags(t *testing.T, c *cutter) string {
 		}
 	}
 }
+
+func TestCutOffJSONIsNoRecordAfterAPosition(t *testing.T) {
+	const first = `{"id":1}` + "\n"
+	for rest, want := range map[string]bool{"": false, `{"id":`: false, `{"id":2}`: true, first: true} {
+		dir := t.TempDir()
+		put(t, filepath.Join(dir, "f"), first+first+rest)
+		r := mustBegin(t, openSource(t, dir, jsonFiles("f"), emitter.Lines), nil)
+		r.take(part("f"), 2)
+		r.close()
+		if got := openSource(t, dir, jsonFiles("f"), emitter.Lines).HasRecordAfter(t.Context(), r.at[part("f")]); got != want {
+			t.Errorf("with the rest %q: got %t, want %t", rest, got, want)
+		}
+	}
+}

@@ -50,8 +50,8 @@ func (e *Emitter) unpin(s *search) {
 		if open == nil {
 			continue
 		}
-		if g.gone && file == nil { // two searches have missed it
-			e.refuseUnreadRest(s, g.f, open)
+		if file == nil {
+			e.checkUnreadRest(s, g, open)
 		}
 		if g.gone || file != nil && file.rotated() {
 			_ = open.Close() // nothing was written
@@ -97,7 +97,7 @@ func (s *search) missing() (all []*generation) {
 func (s *search) sought() []*generation {
 	all := s.missing()
 	for _, g := range s.all {
-		hasUnread := s.when == laterStart && g.f.hadMore && s.home[g] == nil
+		hasUnread := s.when == laterStart && g.f.unfinishedAtStart && s.home[g] == nil
 		if hasUnread && s.matches(g.id.Topic) && !slices.Contains(all, g) {
 			all = append(all, g)
 		}

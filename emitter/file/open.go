@@ -24,6 +24,7 @@ func (e *Emitter) Open(ctx context.Context, saved []batch.Position, first bool) 
 	if err := e.find(ctx, saved, first); err != nil {
 		return nil, err
 	}
+	e.readColumnsAtStart()
 	var resumed []*partition
 	for _, p := range saved {
 		f := e.parts[p.Partition]
@@ -110,7 +111,7 @@ func (e *Emitter) expand() ([]found, error) {
 func (e *Emitter) bind(files []found) (added []*rank) {
 	for _, file := range files {
 		var r *rank
-		if e.sortsFiles() {
+		if e.mayNeedOrder() {
 			r = e.newRank(file)
 		}
 		id := e.partitionOf(file.name)
@@ -185,7 +186,7 @@ func (e *Emitter) restore(p batch.Position) error {
 	f.from = p.Next
 	f.gone = true
 	f.job = latest.job
-	f.hadMore = saved.more
+	f.unfinishedAtStart = saved.more || e.hasNoteFrom(p)
 	if p.Next > 0 {
 		f.mark = saved.at
 		e.begun[p.Topic] = true

@@ -37,6 +37,10 @@ type conflict struct{ firstByName, firstByTime *rank }
 // files, which must then be in one batch, and a batch has them in partition order.
 func (e *Emitter) sortsFiles() bool { return e.inOrder || e.source.ordered && !e.aligned }
 
+// mayNeedOrder reports whether the files are sorted now, or may have to be once their columns differ. Each file then gets
+// a rank when it is found.
+func (e *Emitter) mayNeedOrder() bool { return e.sortsFiles() || e.source.container != nil }
+
 // newRank returns the rank of a listed file.
 func (e *Emitter) newRank(file found) *rank {
 	r := &rank{path: file.listed}
@@ -78,7 +82,7 @@ func (e *Emitter) rankOf(f *partition) *rank {
 // inSequence returns files in the order in which they are applied. The generations of a log must be adjacent and in
 // order, and stay so. The caller holds e.mu.
 func (e *Emitter) inSequence(files []*partition) []*partition {
-	if !e.sortsFiles() {
+	if !e.sortsFiles() && !e.columnsDiffer {
 		return files
 	}
 	ranks := make([]*rank, 0, len(files))

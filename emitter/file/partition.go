@@ -34,7 +34,8 @@ type partition struct {
 	foundBytes int64 // the size of the file when it was first read in this run, or -1
 	foundEnd   int64 // see emitter.Status.FoundEnd
 
-	job jobFacts
+	job     jobFacts
+	columns []string // of a Parquet or Avro file when it was found; nil if they are unknown
 
 	form *identity   // how the file is read; nil until that is final
 	mark fingerprint // of the file up to its last record that was read; zero if there is none
@@ -66,9 +67,12 @@ type partition struct {
 	unseen   error       // why the last poll could not tell whether the file has changed
 	gone     bool        // the file does not exist any more
 	lost     bool        // the content of a rotated log is no longer at path
-	hadMore  bool        // identity.more of the position at which this run began
+	hasGrown bool        // the file is known to have bytes that no worker has read
 	reported bool        // a warning has said that the generation cannot be found
 	found    os.FileInfo // of the file in which the poller found the content of a rotated log
+
+	// unfinishedAtStart says that bytes were known to follow the position at which this run began.
+	unfinishedAtStart bool
 
 	// These fields link the files of a sequence, in which a file is planned only after those before it.
 	prev  *partition

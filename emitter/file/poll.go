@@ -40,6 +40,7 @@ func (e *Emitter) pollOnce() []found {
 	defer e.announcePoll()
 	files, _, err := e.look(whileRunning)
 	e.checkFiles(files)
+	e.reportSave(e.saveUnread(e.ctx))
 	switch {
 	case err == nil || e.ctx.Err() != nil:
 	case batch.KindOf(err) == batch.Permanent:
@@ -145,6 +146,7 @@ func (e *Emitter) checkFiles(files []found) {
 	defer e.mu.Unlock()
 	for _, f := range e.order {
 		f.unseen = unseen[f]
+		e.noteWaitingGrowth(f, infos[f.path])
 		if f.trouble != nil {
 			f.trouble = nil
 			e.wake(f)
@@ -152,6 +154,7 @@ func (e *Emitter) checkFiles(files []found) {
 		if f.ended && f.failed == nil && f.unseen == nil && !(f.gone && e.rotates()) {
 			e.checkFile(f, infos[f.path])
 		}
+		e.noteUnread(f)
 	}
 	e.unlistDeleted()
 	e.requestArchiving()
@@ -245,6 +248,7 @@ func (e *Emitter) discover(files []found, when occasion) error {
 	ranks := e.sortFound(files)
 	var starts []batch.Position
 	var added []*rank
+	var columns [][]string
 	isBlocked := false // an earlier file is still being written
 	for _, file := range files {
 		e.mu.Lock()
@@ -265,6 +269,7 @@ func (e *Emitter) discover(files []found, when occasion) error {
 		if f == nil {
 			starts = append(starts, batch.Position{Partition: e.partitionOf(file.name)})
 			added = append(added, ranks[file.name])
+			columns = append(columns, e.readColumns(file.path))
 		} else if err := e.revive(e.ctx, f); err != nil {
 			return err
 		}
@@ -279,7 +284,9 @@ func (e *Emitter) discover(files []found, when occasion) error {
 	}
 	for i, p := range starts {
 		e.warnIfOutOfOrder(added[i])
-		e.add(p.Partition, location{p.Topic, resolve(e.dir, p.Topic)}, nil).rank = added[i]
+		f := e.add(p.Partition, location{p.Topic, resolve(e.dir, p.Topic)}, nil)
+		f.rank = added[i]
+		f.columns = columns[i]
 	}
 	if e.inOrder {
 		e.extendFoundEnds(infosByPath(listed))
@@ -290,7 +297,7 @@ func (e *Emitter) discover(files []found, when occasion) error {
 
 // sortFound puts new files into the order in which they are applied, if that matters, and returns their ranks by name.
 func (e *Emitter) sortFound(files []found) map[string]*rank {
-	if !e.sortsFiles() {
+	if !e.mayNeedOrder() {
 		return nil
 	}
 	byName := make(map[string]*rank, len(files))

@@ -3,6 +3,7 @@ package file
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -225,7 +226,10 @@ func (c *cutter) cutCSV(b *block, at int, end ending, full bool) (int, error) {
 			rec, size = csvscan.Rest(data[at:]), len(data)-at
 		}
 		blank := len(rec) == 0 || skipBlank && form.csv.Blank(rec)
+		mayBeNulls := len(rec) > 0 && form.mayBeNulls(rec, len(c.header))
 		switch {
+		case mayBeNulls && (whole || end == final):
+			return at, unclearRow(c.lineAt(at))
 		case !whole && blank && pos >= form.upgraded:
 			return at, nil
 		case !whole && end != final:
@@ -244,6 +248,13 @@ func (c *cutter) cutCSV(b *block, at int, end ending, full bool) (int, error) {
 		at, c.tail = at+size, !whole && c.next+int64(len(b.records)) > 0
 	}
 	return at, nil
+}
+
+// unclearRow returns the error for a row of only separators, which COPY writes for nulls, and a spreadsheet for an unused row.
+func unclearRow(line int64) error {
+	advice := phrase.Of("if such rows are rows of nulls, as COPY writes them, %s; if they are the unused rows of a spreadsheet, %s",
+		phrase.Set(blankRowsSetting("keep")), phrase.Set(blankRowsSetting("skip")))
+	return malformed(line, errors.New("the row has only separators, and it is unclear whether it counts"), advice)
 }
 
 func (c *cutter) headerMissing(end ending) error {

@@ -6,6 +6,7 @@ package file
 
 // linkSequences puts the admitted files in order, and links each to the one before it, if it has to wait for that.
 func (e *Emitter) linkSequences() {
+	e.columnsDiffer = e.waitingColumnsDiffer()
 	e.sequence = e.inSequence(e.order)
 	e.committed = 0
 	var prev *partition
@@ -19,7 +20,7 @@ func (e *Emitter) linkSequences() {
 		case e.source.ordered || prev.id.Topic == f.id.Topic:
 			f.prev = prev
 			prev.leads = true
-		case e.inOrder:
+		case e.inOrder || e.columnsDiffer:
 			f.prev = prev
 			prev.precedes = true
 			prev.followed = true

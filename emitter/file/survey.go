@@ -2,6 +2,8 @@ package file
 
 import (
 	"context"
+	"errors"
+	"io"
 	"os"
 
 	"github.com/tridentd/tridentd/batch"
@@ -62,6 +64,32 @@ func (s Source) Survey(ctx context.Context, id string, framing emitter.Framing, 
 		all = append(all, found)
 	}
 	return all, nil
+}
+
+// HadBytesAfter reports whether at least a part of a record was known to follow a position when its batch was planned.
+func (*Emitter) HadBytesAfter(p batch.Position) bool {
+	id, err := parseIdentity(p.Identity)
+	return err == nil && id.more
+}
+
+// HasRecordAfter reports whether a record may follow a position now. A last line without a line end is one, unless it is
+// only a part of a JSON value. So is whatever cannot be read. The emitter must not be open.
+func (e *Emitter) HasRecordAfter(ctx context.Context, p batch.Position) bool {
+	if e.restore(p) != nil {
+		return true
+	}
+	c := e.parts[p.Partition].cut
+	defer e.closeCutter(c)
+	for c.next <= p.Next {
+		_, err := c.cut(ctx, growing)
+		if errors.Is(err, io.EOF) {
+			return c.waits != forNothing && !c.endsWithinJSON()
+		}
+		if err != nil {
+			break
+		}
+	}
+	return true
 }
 
 func (e *Emitter) survey(ctx context.Context, f *partition) emitter.Survey {

@@ -157,6 +157,7 @@ func (e *Emitter) acceptBlock(f *partition, b *block) {
 	f.waited = 0
 	f.stalled = nil
 	f.drained = false
+	f.hasGrown = false
 	f.noteRead()
 	if f.end == overdue {
 		f.end = growing
@@ -188,6 +189,7 @@ func (e *Emitter) stopped(f *partition, err error, end ending) {
 	case errors.Is(err, io.EOF):
 		f.ended = true
 		f.drained = true
+		f.hasGrown = false
 		f.info = c.info
 		f.complete = c.complete
 		f.waits = c.waits

@@ -90,6 +90,8 @@ type Config struct {
 	Mode      Mode
 	Group     string // the consumer group of Start "committed"
 	Isolation Isolation
+	// OrderByArrival turns off the merging of partitions by timestamp: see merge.go.
+	OrderByArrival bool
 
 	TLS      TLS
 	SASL     SASL

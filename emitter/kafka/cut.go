@@ -56,27 +56,48 @@ func (s *scannedRange) indexOf(offset int64) int {
 	return i
 }
 
+// timestampAt returns the lowest timestamp that any range has at an index, or noCut if all are shorter.
+func timestampAt(scanned []scannedRange, index int) int64 {
+	lowest := int64(noCut)
+	for _, s := range scanned {
+		if index < len(s.records) {
+			lowest = min(lowest, s.records[index].time)
+		}
+	}
+	return lowest
+}
+
 // cutRanges sets how many records each range keeps, and returns the records that wait for an earlier one of their key.
 // Unless cut is cutAll, it keeps at least one record. begins has each topic's first timestamp.
-func cutRanges(scanned []scannedRange, begins map[string]int64, cut int64, comparesKeys bool) (waiting []keyed) {
+func cutRanges(scanned []scannedRange, begins map[string]int64, cut int64) (waiting []keyed) {
 	hasSeveralTopics := len(begins) > 1
 	// Timestamps that are out of order can leave a record waiting for one beyond the cut. Then only the keys decide.
 	for _, cut := range []int64{cutAtLaterTopics(scanned, begins, cut), noCut} {
 		for i := range scanned {
 			scanned[i].keepUntil(cut, hasSeveralTopics)
 		}
-		if comparesKeys {
-			waiting = cutAtMovedKeys(scanned)
-		}
+		waiting = cutAtMovedKeys(scanned)
 		if cut == cutAll || slices.ContainsFunc(scanned, func(s scannedRange) bool { return s.kept > 0 }) {
 			return waiting
 		}
 	}
-	// The ranges wait for each other, so no order suits all keys. The batch takes them as if there were no merge.
+	// The ranges wait for each other, because timestamps contradict the order of the offsets. One record must go before
+	// an earlier one of its key, and the batch takes only that one, so that all other keys stay in order.
+	keepEarliest(scanned)
+	return waiting
+}
+
+// keepEarliest keeps only the first record of the range that begins with the lowest timestamp.
+func keepEarliest(scanned []scannedRange) {
+	var earliest *scannedRange
 	for i := range scanned {
-		scanned[i].keepUntil(noCut, hasSeveralTopics)
+		if s := &scanned[i]; len(s.records) > 0 && (earliest == nil || s.firstTimestamp() < earliest.firstTimestamp()) {
+			earliest = s
+		}
 	}
-	return nil
+	if earliest != nil {
+		earliest.kept = 1
+	}
 }
 
 // keepUntil keeps the records up to the last one that is not later than a cut. Records without a key have no order

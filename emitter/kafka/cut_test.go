@@ -24,7 +24,7 @@ func applyCuts(t *testing.T, partitions [][]keyed, limit int) (disordered int) {
 		if left == 0 {
 			return disordered
 		}
-		cutRanges(scanned, nil, cut, true)
+		cutRanges(scanned, nil, cut)
 		applied := 0
 		for i, s := range scanned {
 			for _, r := range s.records[:s.kept] {
@@ -81,5 +81,15 @@ func TestARecordDoesNotWaitInVainForOneBeyondTheCut(t *testing.T) {
 	}
 	if n := applyCuts(t, partitions, 2); n > 0 {
 		t.Errorf("%d records are out of order", n)
+	}
+}
+
+func TestKeysThatNeedOppositeOrdersLeaveTheOthersInOrder(t *testing.T) {
+	partitions := [][]keyed{
+		{{time: 10, key: 1}, {time: 1, key: 2}, {time: 30, key: 3}, {time: 31, key: 4}},
+		{{time: 11, key: 2}, {time: 2, key: 1}, {time: 20, key: 3}, {time: 21, key: 4}},
+	}
+	if n := applyCuts(t, partitions, 4); n != 1 {
+		t.Errorf("%d records are out of order, want only one of the first two keys", n)
 	}
 }

@@ -35,7 +35,7 @@ type Emitter struct {
 
 	pacer     emitter.Pacer // may be nil
 	eventTime bool          // emitter.Env.EventTime; see added.go
-	// orderMatters is emitter.Env.OrderMatters, unless the engine aligns the partitions; see merge.go.
+	// orderMatters is emitter.Env.OrderMatters, unless the engine aligns the partitions or any order will do; see merge.go.
 	orderMatters bool
 	merger       merger
 	// awaitsAdmission is set while an added partition must join before any range is planned. Writers hold mu.
@@ -111,7 +111,7 @@ func New(id string, cfg Config, env emitter.Env) (*Emitter, error) {
 		partitions: map[batch.Partition]*partition{},
 		fetchers:   map[int32]*fetcher{},
 	}
-	e.orderMatters = env.OrderMatters && !env.Aligned
+	e.orderMatters = env.OrderMatters && !env.Aligned && !cfg.OrderByArrival
 	e.reserve.ceiling = ceiling
 	e.ctx, e.cancel = context.WithCancel(context.Background())
 	e.replay = newReplayer(e)

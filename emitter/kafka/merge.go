@@ -27,9 +27,12 @@ const (
 	// maxDelayFactor limits that delay to a multiple of the time between the first and the last beginning. A topic whose
 	// partitions have all begun at once has not grown, and is spared the cost of merging.
 	maxDelayFactor = 10
-	// maxCuts is how many batches of one merge may end early for a key that has moved before. Growth moves a key once.
-	// Keys that are spread over the partitions at random would take a batch for every few records.
-	maxCuts = 100
+	// A merge is slow once slowCuts of its batches have ended early for a key that has moved before. Growth moves a key
+	// once, but keys that are spread over the partitions at random take a batch for every few records.
+	slowCuts = 100
+	// slowRecords is how many records of each partition a batch of a slow merge considers. It would keep few of the others,
+	// and comparing their keys would cost more than the batch.
+	slowRecords = 256
 )
 
 // merger is the progress of an emitter's merge. Only the planning goroutine uses it, except for isWaiting.
@@ -41,7 +44,7 @@ type merger struct {
 	scanned map[*partition]scannedRange
 	// moved has the keys that have ended a range early, each with the timestamp of the record that had to wait.
 	moved map[uint64]int64
-	cuts  int // see maxCuts
+	cuts  int // see slowCuts
 	// isWaiting says that records wait for those of a partition that has none to plan.
 	isWaiting atomic.Bool
 }
@@ -79,7 +82,10 @@ func (e *Emitter) Merge(ctx context.Context, ranges []batch.Range) (_ []batch.Ra
 	if isWaiting := cut == cutAll; m.isWaiting.Swap(isWaiting) != isWaiting {
 		e.wakeAll()
 	}
-	e.countCut(cutRanges(scanned, begins, cut, m.cuts < maxCuts))
+	if m.cuts >= slowCuts {
+		cut = min(cut, timestampAt(scanned, slowRecords))
+	}
+	e.countCut(cutRanges(scanned, begins, cut))
 	var kept []batch.Range
 	for i, in := range inputs {
 		if s := &scanned[i]; s.kept < len(s.records) {
@@ -215,9 +221,12 @@ func (m *merger) knownUntil(inputs []input, scanned []scannedRange) int64 {
 	return cut
 }
 
-// countCut counts a batch toward maxCuts if a record has to wait whose key has moved before.
+// countCut counts a batch toward slowCuts if a record has to wait whose key has moved before.
 func (e *Emitter) countCut(waiting []keyed) {
 	m := &e.merger
+	if m.cuts >= slowCuts {
+		return
+	}
 	hasMovedAgain := false
 	for _, r := range waiting {
 		if at, found := m.moved[r.key]; found && at != r.time { // the same record can wait for several batches
@@ -229,9 +238,10 @@ func (e *Emitter) countCut(waiting []keyed) {
 		return
 	}
 	m.cuts++
-	if m.cuts == maxCuts {
-		e.log.Warn("the same keys keep appearing in several partitions, so their records are not put in order within a batch",
-			"remedy", "if their order matters, make the producers choose the partition by the key")
+	if m.cuts == slowCuts {
+		e.log.Warn("the same keys keep appearing in several partitions, so batches are small and slow while their records are put in order",
+			"until_timestamp", time.UnixMilli(m.until).UTC().Format(time.RFC3339),
+			"remedy", "make the producers choose the partition by the key; if any order will do, set the source's order to arrival")
 	}
 }
 

@@ -287,7 +287,7 @@ func TestManyKeysMoveOneAfterAnother(t *testing.T) {
 			t.Parallel()
 			c := fakeCluster(t, kfake.SeedTopics(3, "t"))
 			records := []*kgo.Record{keyedAt("t", 2, -1, 1000)} // the youngest partition
-			for key := range 3 * maxCuts {
+			for key := range 3 * slowCuts {
 				to := key % directions
 				records = append(records, keyedAt("t", 1-to, key, 2*key), keyedAt("t", to, key, 2*key+1))
 			}
@@ -347,21 +347,27 @@ func TestALaterTopicFollowsAnExportWithOtherKeys(t *testing.T) {
 	reader.readInOrder(2, 0)
 }
 
-func TestKeysInRandomPartitionsCutFewBatches(t *testing.T) {
+func TestAKeyThatKeepsMovingStaysInOrder(t *testing.T) {
 	t.Parallel()
 	c := fakeCluster(t, kfake.SeedTopics(3, "t"))
 	records := []*kgo.Record{keyedAt("t", 2, 1, 2000)} // the youngest partition keeps the merge going
-	for second := range 2000 {
+	for second := range 4 * slowRecords {
 		records = append(records, keyedAt("t", second%2, 0, second))
 	}
 	c.send(c.cl, records...)
 	reader := newConsumer()
 	reader.start(t, c.config("t"), whole)
+	reader.readInOrder(len(records), 0)
+
+	cfg := c.config("t")
+	cfg.OrderByArrival = true
+	reader = newConsumer()
+	reader.start(t, cfg, whole)
 	for reader.records < len(records) {
 		reader.step(0)
 	}
-	if reader.batches > maxCuts+5 {
-		t.Errorf("%d batches", reader.batches)
+	if reader.batches > 5 {
+		t.Errorf("%d batches in the order of arrival", reader.batches)
 	}
 }
 

@@ -403,6 +403,7 @@ func (s *surveyor) results() []emitter.Survey {
 	all := make([]emitter.Survey, len(s.parts))
 	for i, u := range s.parts {
 		all[i] = u.Survey
+		all[i].AnyOrder = s.e.cfg.OrderByArrival
 	}
 	return all
 }

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"io"
 	"reflect"
+	"slices"
 
 	"github.com/twmb/avro"
 
@@ -73,10 +74,11 @@ func unsupported(what, remedy string) error {
 // Rows decodes the rows of each file by the file's own schema. T is mapped by github.com/twmb/avro: fields by the tag
 // `avro:"name"`, a pointer for a nullable column, time.Time for dates and timestamps, and *big.Rat for decimals. It
 // needs only the wanted columns. A field that a file lacks is read from a directory NAME=VALUE in its path. Otherwise
-// it stays zero, and a run warns if no file has it.
-func Rows[T any]() codec.Decoder[T] { return rows[T]{} }
+// it stays zero, and a run warns if no file has it. A run stops if an earlier file has had the column, unless that is
+// listed as optional.
+func Rows[T any](optional ...string) codec.Decoder[T] { return rows[T]{slices.Clone(optional)} }
 
-type rows[T any] struct{}
+type rows[T any] struct{ optional []string }
 
 func (rows[T]) Describe() string     { return "container rows as " + reflect.TypeFor[T]().String() }
 func (rows[T]) CSV() bool            { return false }
@@ -85,6 +87,9 @@ func (rows[T]) New() codec.Decode[T] { return &rowDecoder[T]{opts: []avro.Opt{av
 
 // ExpectedColumns lists the columns that T has fields for. A run warns of one that no file has.
 func (rows[T]) ExpectedColumns() []string { return schemacodec.AvroNames(reflect.TypeFor[T]()) }
+
+// OptionalColumns lists the columns that a file may lack although an earlier one has had them.
+func (r rows[T]) OptionalColumns() []string { return slices.Clone(r.optional) }
 
 // MissingColumns returns those of the columns that a file with the given header lacks, each with a similar name or "".
 func (rows[T]) MissingColumns(header, columns []string) map[string]string {

@@ -9,6 +9,8 @@ import (
 	"github.com/parquet-go/parquet-go"
 	"github.com/parquet-go/parquet-go/deprecated"
 	"github.com/parquet-go/parquet-go/format"
+
+	"github.com/tridentd/tridentd/internal/base/timefmt"
 )
 
 // leafType converts the values of a primitive Parquet column, as valueReader returns them, to Avro.
@@ -31,9 +33,9 @@ func logicalType(e *format.SchemaElement) any {
 	case deprecated.Date:
 		return &format.DateType{}
 	case deprecated.TimestampMillis:
-		return &format.TimestampType{Unit: parquet.Millisecond.TimeUnit()}
+		return &format.TimestampType{IsAdjustedToUTC: true, Unit: parquet.Millisecond.TimeUnit()}
 	case deprecated.TimestampMicros:
-		return &format.TimestampType{Unit: parquet.Microsecond.TimeUnit()}
+		return &format.TimestampType{IsAdjustedToUTC: true, Unit: parquet.Microsecond.TimeUnit()}
 	case deprecated.Uint8, deprecated.Uint16, deprecated.Uint32, deprecated.Uint64:
 		return &format.IntType{IsSigned: false}
 	default:
@@ -68,7 +70,11 @@ func (b *schemaBuilder) leafTypeOf(e *format.SchemaElement, id int) *leafType {
 		}
 	case *format.TimestampType:
 		if isInt {
-			return &leafType{avro: timestampType(unitName(t.Unit)), append: appendInteger}
+			timestamp := timestampType(unitName(t.Unit))
+			if !t.IsAdjustedToUTC {
+				timestamp[timefmt.LocalProperty] = true
+			}
+			return &leafType{avro: timestamp, append: appendInteger}
 		}
 	case *format.TimeType:
 		switch unit := unitName(t.Unit); {

@@ -51,8 +51,8 @@ type Store interface {
 	Reader
 	// Archive replaces current positions by archived ones.
 	Archive(ctx context.Context, entries []Entry) error
-	// Restore makes archived positions current.
-	Restore(ctx context.Context, positions []txstate.SavedPosition) error
+	// SetCurrent writes current positions, whether their partitions are archived, current or new.
+	SetCurrent(ctx context.Context, positions []txstate.SavedPosition) error
 	// HasArchive reports whether a position of the source has ever been archived.
 	HasArchive(ctx context.Context, source string) (bool, error)
 	// AllArchived returns the archived positions of all sources.

@@ -26,12 +26,24 @@ type Source interface {
 	Forget([]batch.Partition)
 }
 
+// Unread is a partition of a source that had bytes at an offset, which had not committed.
+type Unread struct {
+	Topic  string `json:"topic"`
+	Number int32  `json:"partition"`
+	Offset int64  `json:"offset"`
+}
+
 // Link connects an emitter to the archive of its store. Its fields are nil if there is none, as in a replay.
 type Link struct {
 	// Reader returns the archive. The result must not be kept, because the store can be reopened.
 	Reader func() Reader
 	// Attach is called by the Open of an emitter that uses the archive. It is nil in a survey, which only reads.
 	Attach func(Source)
+	// SaveUnread replaces the stored list of the source's unread partitions. It can be called at any time until the
+	// emitter has been closed, also during a pause.
+	SaveUnread func(context.Context, []Unread) error
+	// Unread is that list when the emitter is opened.
+	Unread []Unread
 }
 
 type linkKey struct{}

@@ -108,9 +108,22 @@ func hiddenRows(t receiver.Table, r *relation) []warning {
 	}}
 }
 
+// missingChildren says that a table would lack the rows of its inheritance children, or returns nil.
+func missingChildren(t receiver.Table, r *relation) []warning {
+	if !r.Inherited || t.IgnoresChildren || t.QueriesChooseChildren {
+		return nil
+	}
+	return []warning{{
+		text: t.Name + " has inheritance children, whose rows the database counts with it, and the pipeline does not read",
+		remedy: phrase.Of("to read only its own rows, %s; to get the others too, also add each child as a table",
+			setOption("ignore_children", "IgnoreChildren")),
+	}}
+}
+
 // unsettled returns a fault for each difference of a table that its declaration has to settle.
 func (s *state) unsettled(t receiver.Table, r *relation) (faults []error) {
-	for _, w := range slices.Concat(hiddenRows(t, r), s.brokenAssumptions(t, r), otherMeanings(t, r), r.Unsettled) {
+	all := slices.Concat(hiddenRows(t, r), missingChildren(t, r), s.brokenAssumptions(t, r), otherMeanings(t, r), r.Unsettled)
+	for _, w := range all {
 		faults = append(faults, phrase.NewError(batch.Permanent, batch.CodeConfiguration, "table "+t.Source, errors.New(w.text), w.remedy))
 	}
 	return faults

@@ -30,8 +30,8 @@ type Database struct {
 	// Poll is the interval between two checks of the catalog. Zero means DefaultPoll. A position that no batch has
 	// recorded is saved at most at every second check.
 	Poll time.Duration
-	// These are IgnoresRowSecurity and ComparesAsText of receiver.Table. The tables of one connection may differ in them.
-	IgnoreRowSecurity, CompareAsText bool
+	// These set the fields of receiver.Table with the like names. The tables of one connection may differ in them.
+	IgnoreRowSecurity, CompareAsText, IgnoreChildren bool
 }
 
 // DefaultPoll is the default of Database.Poll.
@@ -45,6 +45,7 @@ func (d Database) Same(other receiver.Server) bool {
 	o, ok := other.(Database)
 	o.IgnoreRowSecurity = d.IgnoreRowSecurity
 	o.CompareAsText = d.CompareAsText
+	o.IgnoreChildren = d.IgnoreChildren
 	return ok && o == d
 }
 

@@ -90,6 +90,11 @@ type Table struct {
 	Assumptions
 	// IgnoresRowSecurity says that the declaration acknowledges that readers see all rows, whatever its policies say.
 	IgnoresRowSecurity bool
+	// IgnoresChildren says that the user has accepted that the rows of the table's inheritance children are missing.
+	IgnoresChildren bool
+	// QueriesChooseChildren says that each query states whether it wants those rows, as SQL does with ONLY. Children are
+	// then a fault only for the queries in Assumptions.ReadWithChildren.
+	QueriesChooseChildren bool
 	// ComparesAsText says that a column which is declared as text is meant as text, whatever its type is on the server.
 	ComparesAsText bool
 	// CheckValue returns why the declared type of one of the columns does not take a value, which is not null.
