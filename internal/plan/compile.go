@@ -18,8 +18,22 @@ type Choices struct {
 	// Separate names the views and sinks in SQL in which each aggregate function has accumulators of its own, because
 	// they have not all counted the same rows. It is sorted.
 	Separate []string
+	// KeptEmptyTexts names the tables in SQL that have no NullsSetting in the store. They read the empty cells of CSV as a
+	// source in YAML does, and not by NullsByColumn.
+	KeptEmptyTexts []string
+	// KeptDefaults lists those of SinkTraits.Keepable that apply.
+	KeptDefaults []KeptDefault
+	// PresumedColumns lists the columns that count as present in the files that an earlier release has read. That release
+	// did not record the columns of its files. See package filecolumns.
+	PresumedColumns []SourceColumn
 	// Copies names the optional copies that operators keep of their input. See Copy.
 	Copies []string
+}
+
+// SourceColumn identifies a column of a source.
+type SourceColumn struct {
+	Source string `json:"source"`
+	Column string `json:"column"`
 }
 
 // Equal reports whether both make the same decisions.
@@ -30,7 +44,8 @@ func (c Choices) Equal(o Choices) bool {
 // sameResults reports whether plans compiled with c and with o have the same text and definition.
 func (c Choices) sameResults(o Choices) bool {
 	return slices.EqualFunc(c.QueryPlans, o.QueryPlans, QueryPlan.Equal) && c.Joins.equal(o.Joins) &&
-		slices.Equal(c.Separate, o.Separate)
+		slices.Equal(c.Separate, o.Separate) && slices.Equal(c.KeptEmptyTexts, o.KeptEmptyTexts) &&
+		slices.Equal(c.KeptDefaults, o.KeptDefaults) && slices.Equal(c.PresumedColumns, o.PresumedColumns)
 }
 
 // Compiler compiles a pipeline again from its source. Each front end provides one, and only Plan.Compile should call
@@ -42,14 +57,15 @@ type Compiler func(Choices) (*Plan, error)
 // The result has the connectors and the settings of p, including changes that the caller has made to them. Compile does
 // not modify p, and returns p itself if the choices make no difference.
 func (p *Plan) Compile(c Choices) (*Plan, error) {
-	replans := p.hasOtherPlanThan(c.QueryPlans) || !slices.Equal(c.Separate, p.Choices.Separate)
+	replans := p.hasOtherPlanThan(c.QueryPlans) || !slices.Equal(c.Separate, p.Choices.Separate) ||
+		!slices.Equal(c.KeptEmptyTexts, p.Choices.KeptEmptyTexts)
 	if !replans {
 		c.QueryPlans = p.Choices.QueryPlans
 	}
 	if !replans && p.hasLayout(c.Joins) {
 		c.Joins = p.Choices.Joins
 	}
-	replans = replans || !c.Joins.equal(p.Choices.Joins)
+	replans = replans || !c.Joins.equal(p.Choices.Joins) || !slices.Equal(c.KeptDefaults, p.Choices.KeptDefaults)
 	sameResults := c.sameResults(p.Choices)
 	if sameResults && p.keepsCopies(c.Copies) {
 		return p, nil
@@ -62,13 +78,24 @@ func (p *Plan) Compile(c Choices) (*Plan, error) {
 	if !sameResults {
 		q.Text, q.Definition = other.Text, other.Definition
 	}
+	for i, s := range q.Sources {
+		hasOtherNulls := slices.Contains(c.KeptEmptyTexts, s.ID) != slices.Contains(p.Choices.KeptEmptyTexts, s.ID)
+		if hasOtherNulls && s.ReadsFiles { // its connector decides whether a row of only separators is a record
+			s.Open = other.Sources[i].Open
+			s.Survey = other.Sources[i].Survey
+		}
+	}
 	q.Sinks = slices.Clone(p.Sinks)
 	for i, s := range p.Sinks {
 		hasOtherKey := q.addsKey(s.Name) != p.addsKey(s.Name)
 		if hasOtherKey && slices.Contains(p.SlotSinks(), i) { // a slot opens its connector without the stored plans
 			return nil, unpinnedKeyError(s.Name)
 		}
-		if hasOtherKey { // its connector has the key
+		hasOtherTypes := KeepsTypes(c.KeptDefaults, s.Name) != KeepsTypes(p.Choices.KeptDefaults, s.Name)
+		if hasOtherTypes && slices.Contains(p.SlotSinks(), i) {
+			return nil, unstatedTypesError(s.Name)
+		}
+		if hasOtherKey || hasOtherTypes { // the connector of p was set up with the former key and types
 			q.Sinks[i] = other.Sinks[i]
 			replans = true
 		}

@@ -19,6 +19,8 @@ type Continuation struct {
 	Layout
 	// Changes describes each way in which it counts differently. If there is none, all past results stay right.
 	Changes []string
+	// HasOtherCase says that its keys or its stored columns follow other case rules. Changes then says so too.
+	HasOtherCase bool
 	// RejectsLess says that an expression which can fail is gone. The stored rows lack any record that it has rejected.
 	RejectsLess bool
 	// SameInput says that it takes the same rows as before from its updating inputs, if their producers stay the same.

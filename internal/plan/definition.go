@@ -84,6 +84,10 @@ type Definition struct {
 	// SinkForms says how each sink of a pipeline file writes its rows, by name. The definitions of d8447103 and earlier
 	// releases lack it.
 	SinkForms map[string]sinkport.Form `json:"sink_forms,omitempty"`
+	// KeptDefaults is Choices.KeptDefaults.
+	KeptDefaults []KeptDefault `json:"kept_defaults,omitempty"`
+	// PresumedColumns is Choices.PresumedColumns.
+	PresumedColumns []SourceColumn `json:"presumed_columns,omitempty"`
 	// ShadowedColumns has the result of hive.Shadowed for every sink, by name. The definitions of 250828ac and
 	// earlier releases lack it. A change to it is not a change of the pipeline.
 	ShadowedColumns map[string][]string `json:"shadowed_columns,omitempty"`
@@ -254,12 +258,19 @@ type Setting struct {
 	Value string `json:"value"`
 	// Policy marks a setting that decides which records are rejected, but does not affect the results of the others.
 	Policy bool `json:"policy,omitempty"`
-	// Optional marks a setting that is compared only if both definitions have it.
+	// Optional marks a setting that a definition can lack although its pipeline has it: see plandiff.MayOmit.
 	Optional bool `json:"optional,omitempty"`
 	// Items lists the topics or files if Value is such a list, joined by ", ". Items may be added and removed between
 	// runs.
 	Items []string `json:"items,omitempty"`
 }
+
+// NullsSetting names the optional setting that says which cells are null in a table in SQL that reads CSV. Its value is
+// NullsByColumn if the table's options say nothing about that.
+const (
+	NullsSetting  = "nulls"
+	NullsByColumn = "default"
+)
 
 // StateDefinition describes a state and how it is computed.
 type StateDefinition struct {

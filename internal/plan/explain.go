@@ -74,7 +74,7 @@ func (p *Plan) Explain(shards int) Explanation {
 		if s.Name == DeadLettersSink {
 			what = "rejected records"
 		}
-		x.stage("sink "+s.Name, s.Describe+": the batch's "+what+", sent when it commits")
+		x.stage("sink "+s.Name, s.Describe+": each batch's "+what+", in the order of the batches")
 		says := "exactly once (transactional): the txid is written with the output"
 		if s.AtLeastOnce {
 			says = "at least once (non-transactional): after a crash the last batch may be sent again, unchanged"

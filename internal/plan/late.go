@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/txstate"
+	"github.com/tridentd/tridentd/window"
 )
 
 // This file holds the rules for late rows. The causes that it returns are stored in the state _rejected and
@@ -33,42 +34,50 @@ func lowestWatermark(marks []int64, sources []int) Watermark {
 	return Watermark(mark)
 }
 
+// ReportsLate reports whether a row that is late for an exchange is rejected. A fill does not judge the rows of the
+// exchanges that it leaves alone.
+func (tc *TaskContext) ReportsLate(exchange int) bool {
+	return tc.Fill == nil || !tc.Fill.Skipped[tc.Fill.Exchanges[exchange].Name]
+}
+
 // Delay returns how far the watermark is past an event time.
 func (w Watermark) Delay(at int64) time.Duration { return time.Unix(0, int64(w)).Sub(time.Unix(0, at)) }
 
-// ExtendsPartlyLate reports whether a row with the given delay belongs in tc.PartlyLate.
-func (tc *TaskContext) ExtendsPartlyLate(delay time.Duration) bool {
-	known := tc.PartlyLate
+// ExtendsLateVersions reports whether a row with the given delay belongs in tc.LateVersions.
+func (tc *TaskContext) ExtendsLateVersions(delay time.Duration) bool {
+	known := tc.LateVersions
 	return !tc.Silent && (len(known) == 0 || delay < known[0].Delay || delay > known[1].Delay)
 }
 
-// NotePartlyLate adds r to tc.PartlyLate, if it has the shortest or the longest delay so far. The longest shows which
+// NoteLateVersion adds r to tc.LateVersions, if it has the shortest or the longest delay so far. The longest shows which
 // lateness is needed, and the shortest whether idleness has made a row late.
-func (tc *TaskContext) NotePartlyLate(r *Rejected) {
+func (tc *TaskContext) NoteLateVersion(r *Rejected) {
 	switch {
-	case !tc.ExtendsPartlyLate(r.Delay):
-	case len(tc.PartlyLate) == 0:
-		tc.PartlyLate = []Rejected{*r, *r}
-	case r.Delay < tc.PartlyLate[0].Delay:
-		tc.PartlyLate[0] = *r
+	case !tc.ExtendsLateVersions(r.Delay):
+	case len(tc.LateVersions) == 0:
+		tc.LateVersions = []Rejected{*r, *r}
+	case r.Delay < tc.LateVersions[0].Delay:
+		tc.LateVersions[0] = *r
 	default:
-		tc.PartlyLate[1] = *r
+		tc.LateVersions[1] = *r
 	}
 }
 
-// PartlyLateWarning counts one row that has missed some of the sliding windows of a step. Such a row is not rejected.
-func PartlyLateWarning(step string) Warning {
-	return Warning{
-		Subject: step + ", partly late rows",
-		Text:    "rows have missed the earlier of their sliding windows, which had closed, and count only in the later ones",
-		Remedy:  "raise the lateness of their source, or give the windows an allowed lateness",
-		Count:   1,
-	}
-}
-
-// Closed reports whether a tumbling or sliding window that ends at end has closed. A row is late if all its windows
-// have.
+// Closed reports whether a tumbling or sliding window that ends at end has closed.
 func (w Watermark) Closed(end int64) bool { return end <= int64(w) }
+
+// LastClosed returns the start of the last closed window of a row. starts has its windows, the earliest first. A row is
+// late if any of them has closed, so that it counts in all its windows or in none.
+func (w Watermark) LastClosed(layout *window.Layout, starts []int64) (last int64, isLate bool) {
+	for _, start := range starts {
+		if !w.Closed(layout.End(start)) {
+			break
+		}
+		last = start
+		isLate = true
+	}
+	return last, isLate
+}
 
 // ClosedCause is the cause of a late row with event time at, which has missed the window that begins at start.
 func (w Watermark) ClosedCause(start, at int64) string {

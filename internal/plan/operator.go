@@ -99,8 +99,8 @@ type KeyContext struct {
 	Reject func(r Rejected)
 	// Warn reports a warning when the batch commits.
 	Warn func(w Warning)
-	// NotePartlyLate is TaskContext.NotePartlyLate.
-	NotePartlyLate func(r *Rejected)
+	// NoteLateVersion is TaskContext.NoteLateVersion.
+	NoteLateVersion func(r *Rejected)
 	// Speller spells the texts for Reject and Warn, which can go to another worker.
 	Speller phrase.Speller
 }

@@ -9,6 +9,9 @@ type Outdated struct {
 	Sources map[string]string
 	// Queries has the views and sinks in SQL that can differ from their stored plans although the user has edited nothing.
 	Queries map[string]string
+	// KeepsCase names the stored operators whose keys today's case rules leave as they are. In any other, a new record could
+	// begin a second group next to its own.
+	KeepsCase []string
 	// Sinks names the sinks that have written their rows differently.
 	Sinks []string
 	// Retracting has those of States whose input can be retracted. They cannot keep their rows, because a retraction

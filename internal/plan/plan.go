@@ -74,6 +74,9 @@ type Computation struct {
 	Exchanges []*Exchange
 	// Skipped has the names of the exchanges and persists that do not run. Only the plan of a fill has any.
 	Skipped map[string]bool
+	// IsFill marks the plan with which a migration reruns the ledger. Its late rows go to the state _rejected under every
+	// policy, because a fill sends no dead letters. No row is late for an exchange in Skipped.
+	IsFill bool
 	// WindowCutoffs replaces the stored cutoffs of windows. Only the plan of a fill has any.
 	WindowCutoffs Cutoffs
 	// Persists are the states that a Go function updates directly.

@@ -44,6 +44,8 @@ type QueryFault struct {
 	Queries     []string
 	// Incomplete names those of Queries that may lack rows.
 	Incomplete []string
+	// Recases is set for a fault in the case rules. It reports whether today's rules may change a character of a key.
+	Recases func(rune) bool
 }
 
 // Construct is something in the text of a query that its plan does not show. The binder only reports it, for package

@@ -59,12 +59,20 @@ type SinkTraits struct {
 	// OnServer says that the destination is known not to be local, so that a standby can reach it too.
 	OnServer bool
 
+	// Keepable lists what the sink keeps if it is older than today's defaults.
+	Keepable []KeptDefault
+
 	// ImpliedUpsert says that the sink upserts without the setting `changes`, because its stream can delete rows.
 	ImpliedUpsert bool
 	// ByteaKey says that its key is a bytea, and that it lacks the setting encode_key. ByteaHeaders says that one of
 	// its headers is a bytea.
 	ByteaKey, ByteaHeaders bool
+	// OmittedKey is set if its cells of CSV leave out the record's key, because it lacks the setting fields.
+	OmittedKey *OmittedKey
 }
+
+// OmittedKey has the columns of a sink's query, and those of them that it writes as cells.
+type OmittedKey struct{ Columns, Cells []string }
 
 // StoredSinks returns the sinks in SQL whose rows a state holds. Only these can be held, and corrected afterwards.
 func (p *Plan) StoredSinks() (all []QuerySink) {

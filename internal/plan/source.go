@@ -41,8 +41,12 @@ type Source struct {
 	OrderedExchanges []string
 	// Flattened says that the source has change events that need not have a position in the database's log.
 	Flattened bool
-	// OptionalColumns lists the columns that a CSV file may lack.
+	// OptionalColumns lists the columns that a file may lack.
 	OptionalColumns []string
+	// Generated lists the columns that a source in SQL computes instead of reading them. It is nil if that is Received.
+	Generated []string
+	// NeedsGenerated says that those matter even if no query reads them: the source has a table, or one is its event time.
+	NeedsGenerated bool
 	// OnBad is the policy for the source's bad records.
 	OnBad OnBad
 	// LoadFirst makes the other sources wait until this one has been read up to the end that it had when it was first

@@ -28,6 +28,8 @@ type History struct {
 	Retired []RetiredView `json:"retired,omitempty"`
 	// RemovedSettings has the settings of each removed operator whose rows are kept, if the store had recorded them.
 	RemovedSettings map[string]OperatorSettings `json:"removed_settings,omitempty"`
+	// RemovedTables names the tables in SQL that were removed, except those of Choices.KeptEmptyTexts. It is sorted.
+	RemovedTables []string `json:"removed_tables,omitempty"`
 	// IncompleteViews names those of RemovedViews that could not be read when they were removed.
 	IncompleteViews []string `json:"incomplete_views,omitempty"`
 	// Marks has the states with an accepted or a partial history, and those that read them.

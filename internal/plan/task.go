@@ -109,10 +109,14 @@ type TaskContext struct {
 	// WasEmpty, if it is not nil, reports whether the index of a later exchange is known to have had no row before the
 	// batch. The answer is the same for all tasks of a stage. It serves to skip work, and must reach no result.
 	WasEmpty func(name string) bool
+	// Fill is the plan if it has IsFill, and otherwise nil. See ReportsLate.
+	Fill *Plan
 	// OnBad is the policy of the source or stage. Call Policy for that of a step.
 	OnBad OnBad
 	// StepPolicies is Plan.StepPolicies.
 	StepPolicies StepPolicies
+	// KeptDefaults is Choices.KeptDefaults.
+	KeptDefaults []KeptDefault
 	// Skipped and Uncombined are as in txstate.Entry.
 	Skipped    []txstate.Location
 	Uncombined []string
@@ -159,11 +163,10 @@ type TaskContext struct {
 	// Rejected receives the rejected rows, in offset order. See CheckRejected.
 	Rejected []Rejected
 	rejected rejectedLog
-	// PartlyLate concerns the rows that are too late for only some results: a row that has missed some of its sliding
-	// windows, or a version of a table that earlier lookups may have missed. It is empty, or has those with the shortest
-	// and the longest delay. They are not rejected, and have no key or value. A Remedy says what follows once a lateness
-	// is set.
-	PartlyLate []Rejected
+	// LateVersions concerns the versions of a table that earlier lookups may have missed. It is empty, or has those with
+	// the shortest and the longest delay. They are not rejected, and have no key or value. Their Remedy says what follows
+	// once a lateness is set.
+	LateVersions []Rejected
 	// Filtered counts the rows that filters have dropped.
 	Filtered int64
 	// Built counts the bytes that the steps have built beyond their input, if the task keeps buffers of that size. The

@@ -8,6 +8,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/timefmt"
+	"github.com/tridentd/tridentd/internal/format/csvscan"
 )
 
 // Warning is a sign that the pipeline misreads its input although no row is rejected. No result depends on it.
@@ -36,6 +37,8 @@ type Fields struct {
 	JSON []string
 	// AnyCase is set if the decoder matches those names case-insensitively.
 	AnyCase bool
+	// ByWords is set if it also matches them by their words, as names.Match does.
+	ByWords bool
 	// Defaulted holds the fields, of JSON or Columns, that take the DEFAULT of their column instead of null.
 	Defaulted []string
 	// Hidden lists the record properties whose names hide fields of the data.
@@ -47,14 +50,21 @@ type Fields struct {
 	// Missing returns those of the columns that the schema identified by header lacks, each with a similar name that it
 	// has, or "". It returns nil if that schema is unknown. It is set if Columns is.
 	Missing func(header, columns []string) map[string]string
+	// InSchema says how the schema that header identifies has one of the columns. It is for an upgrade, and may be nil.
+	InSchema func(header []string, column string) SchemaField
+	// Required holds those of Columns that a file must have once an earlier file has had them.
+	Required []string
 	// Header identifies the schema of a record, or returns nil if the record has none. If Header is nil, all records
 	// have the header of their chunk. Otherwise Missing gets its result followed by the record's topic.
 	Header func(*batch.Record) []string
 
-	// Used describes the fields of JSON or CSV whose values a pipeline in SQL or YAML uses, for an upgrade.
+	// Used describes the fields whose values a pipeline in SQL or YAML uses, for an upgrade.
 	Used []UsedField
 	// InEvents says that those are the columns of change events.
 	InEvents bool
+	// Cells and Dialect describe the records if those are CSV in a topic.
+	Cells   []string
+	Dialect csvscan.Dialect
 
 	// Key lists the fields that are read from the records' keys; nil if there are none.
 	Key *Fields
@@ -64,8 +74,18 @@ type Fields struct {
 type UsedField struct {
 	Path string
 	// Times is the format of a timestamp or a date, or of an array of those. It is nil for other types.
-	Times  *timefmt.Format
-	IsDate bool
+	Times    *timefmt.Format
+	IsDate   bool
+	IsNumber bool
+	// LocalZone is the zone that a timestamp or a date is local to, if it has no zone of its own and that is not UTC.
+	LocalZone *time.Location
+}
+
+// SchemaField describes a field of a schema. The zero value is for an unknown schema.
+type SchemaField struct {
+	Path string // as the schema spells it
+	// IsLocalTime is set for a date or a timestamp without a zone, and IsInstant for any other timestamp.
+	IsLocalTime, IsInstant bool
 }
 
 // HiddenField is a record property, such as the offset, that hides a field with the same name in the data.

@@ -30,9 +30,10 @@ const (
 	Reported = Dropped | ReportsInserts | ReportsRemovals
 )
 
-// In returns the Lateness of a row in the nth of its windows. Only the last window reports a change.
-func (l Lateness) In(n, windows int) Lateness {
-	if n < windows-1 {
+// In returns the Lateness of a row in the nth of its windows. Only the first window reports a change, because it is
+// the first to close.
+func (l Lateness) In(n int) Lateness {
+	if n > 0 {
 		return l & Dropped
 	}
 	return l

@@ -1,7 +1,6 @@
 package aggregate
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/tridentd/tridentd/internal/base/enc"
@@ -34,8 +33,8 @@ func MoveWindow(key []byte, by time.Duration) ([]byte, error) {
 // InstallWindowed is Install for tumbling and sliding windows. It returns a new exchange, which receives the changes
 // and must come before the exchange results in the plan. results has the index slot. It stores the rows that the new
 // exchange sends, and closes their windows as any other aggregate does. Each row begins with a head: see
-// Lateness.AppendHead. step labels late changes. divertsLate says that a stream takes the late rows.
-func (a Retracting) InstallWindowed(results *plan.Exchange, slot int, step string, divertsLate bool) *plan.Exchange {
+// Lateness.AppendHead. step labels late changes.
+func (a Retracting) InstallWindowed(results *plan.Exchange, slot int, step string) *plan.Exchange {
 	rows := results.OwnState()
 	results.Kind = &plan.Fold{State: rows}
 	rows.Zero = nil
@@ -53,8 +52,7 @@ func (a Retracting) InstallWindowed(results *plan.Exchange, slot int, step strin
 		Changes: a.changeOrder(),
 		NewOperator: func() plan.Operator {
 			late := lateChanges{step: step, upstream: a.Upstream, allowed: time.Duration(rows.AllowedLateness)}
-			notesMissed := !divertsLate && rows.Clock == plan.ClockEvent
-			return &windowed{groups: a.operator(), window: rows.Schema.Window, late: late, notesMissed: notesMissed}
+			return &windowed{groups: a.operator(), window: rows.Schema.Window, late: late}
 		},
 	}
 	return e
@@ -70,8 +68,6 @@ type windowed struct {
 	window *state.Window
 	late   lateChanges
 	val    []byte
-
-	notesMissed bool // see noteMissed
 }
 
 // Key implements plan.Operator.
@@ -90,15 +86,12 @@ func (o *windowed) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byt
 		return nil, false, err
 	}
 	changed := false
-	isMissed := false
 	for change := range c.Changes.All() {
 		r := enc.NewReader(change.Row)
 		head := readHead(r)
 		change.Row = r.Rest()
 		if head.Lateness != Applied && closes <= c.Now {
-			o.late.note(c, key, head, change, start.Nanos())
-			mayBeExpiry := change.Retracts() && o.late.upstream.Reaches(start.Nanos(), c.Now)
-			isMissed = isMissed || head.Lateness == Dropped && !mayBeExpiry
+			o.late.note(c, key, head, change, o.earliestReported(start.Nanos()))
 			continue
 		}
 		changed, err = true, g.addRows(c, change)
@@ -107,9 +100,6 @@ func (o *windowed) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byt
 		}
 	}
 	o.late.flush(c, key)
-	if isMissed && o.notesMissed {
-		o.noteMissed(c, start.Nanos())
-	}
 	if changed {
 		if err := o.emit(c, key); err != nil {
 			return nil, false, err
@@ -125,14 +115,13 @@ func (o *windowed) Key(c *plan.KeyContext, key, old []byte, _ [][]byte) (_ []byt
 	return o.val, true, nil
 }
 
-// noteMissed reports a change that has missed a sliding window other than the last of its row.
-func (o *windowed) noteMissed(c *plan.KeyContext, start int64) {
-	// The time of the row is not known. A lateness of this delay would have kept the window open.
-	delay := o.late.mark(c).Delay(o.window.End(start) - min(o.window.Slide, int64(time.Second)))
-	cause := fmt.Sprintf("a row was added, changed or removed after its window that began at %s had closed: watermark %s",
-		plan.TimeText(start), o.late.markText(c))
-	c.Warn(plan.PartlyLateWarning(o.late.step))
-	c.NotePartlyLate(&plan.Rejected{Kind: plan.RejectLate, Step: o.late.step, Cause: cause, Delay: delay})
+// earliestReported returns the earliest time of a row whose first window begins at start. Earlier rows are in the window
+// before it too, which reports them.
+func (o *windowed) earliestReported(start int64) int64 {
+	if o.window.Slide == 0 {
+		return start
+	}
+	return max(start, o.window.End(start)-o.window.Slide)
 }
 
 // retention returns how long a group is kept. Results that stay indefinitely do not need their accumulators.

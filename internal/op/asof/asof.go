@@ -122,7 +122,7 @@ func (o *History) reportIfLate(c *plan.KeyContext, at int64, delta []byte) {
 		return
 	}
 	c.Warn(o.late.Warning(c.Speller, o.table, at, mark))
-	c.NotePartlyLate(LateVersion(c.Speller, o.table, at, mark))
+	c.NoteLateVersion(LateVersion(c.Speller, o.table, at, mark))
 }
 
 // tombstone is the version of a removal that has no event time. Its timestamp comes from another clock, so it can lie

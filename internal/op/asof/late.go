@@ -25,7 +25,7 @@ func (l *LateVersions) Warning(s phrase.Speller, table string, at int64, mark pl
 	return l.first
 }
 
-// LateVersion returns the row of plan.TaskContext.PartlyLate for such a version, without its origin.
+// LateVersion returns the row of plan.TaskContext.LateVersions for such a version, without its origin.
 func LateVersion(s phrase.Speller, table string, at int64, mark plan.Watermark) *plan.Rejected {
 	return &plan.Rejected{
 		Kind: plan.RejectLate, Step: s.Sprintf("%s", phrase.State(table)), Cause: lateCause(at, mark),

@@ -45,6 +45,8 @@ func newChanges(f *catalog.Format, fields []catalog.Target, mem *vec.Arena) *Cha
 			r.changes = true
 			if r.typ == sqlfunc.Date { // the same day in any zone
 				column.Local = nil
+			} else {
+				column.LocalZone = t.SQL.LocalZone()
 			}
 			column.Kind, column.Array = r.element.Type.Kind, r.array
 			column.Holds, column.NonFinite = debeziumContents[r.typ], true

@@ -89,9 +89,9 @@ func parseFloat(text []byte) (float64, error) {
 	switch string(text) {
 	case "NaN":
 		return math.NaN(), nil
-	case "Inf", "+Inf":
+	case "Inf", "+Inf", "Infinity":
 		return math.Inf(1), nil
-	case "-Inf":
+	case "-Inf", "-Infinity":
 		return math.Inf(-1), nil
 	}
 	if len(bytes.Trim(text, "0123456789+-.eE")) == 0 {

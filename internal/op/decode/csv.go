@@ -24,7 +24,8 @@ type csvDecoder struct {
 	format *catalog.Format
 	fields []catalog.Target
 	sql    []*sqlReader // one for each field; nil for a field without a SQL type
-	task   *Task        // nil for a static table
+	task   *Task        // nil for a static table and for keys
+	mem    *vec.Arena
 	nulls  csvNulls
 	inPath hive.Columns // the columns in the current file's path, which its records may lack
 
@@ -34,12 +35,12 @@ type csvDecoder struct {
 	dropped error // the header line has columns that a sink would lose
 	unnamed []int // see unnamedColumns
 
-	texts          [][]byte
-	scratch, clean []byte
+	texts [][]byte
+	clean []byte
 }
 
 func newCSVDecoder(f *catalog.Format, fields []catalog.Target, mem *vec.Arena, task *Task) *csvDecoder {
-	d := &csvDecoder{format: f, fields: fields, task: task, nulls: newCSVNulls(f)}
+	d := &csvDecoder{format: f, fields: fields, task: task, mem: mem, nulls: newCSVNulls(f)}
 	for _, field := range fields {
 		d.sql = append(d.sql, newSQLReader(field, mem))
 	}
@@ -55,7 +56,7 @@ func headerError(err error, remedy phrase.Phrase) *batch.Error {
 }
 
 func (d *csvDecoder) Header(columns []string) error {
-	if d.format.Separator != 0 {
+	if d.format.InTopic() {
 		columns = d.format.Header
 	}
 	if columns == nil {
@@ -142,6 +143,11 @@ func (d *csvDecoder) Decode(r *batch.Record, i int) error {
 	if d.dropped != nil {
 		return d.dropped
 	}
+	if d.columns == 0 && d.format.InTopic() { // nothing announces the columns of keys
+		if err := d.Header(nil); err != nil {
+			return err
+		}
+	}
 	row, dialect, err := d.split(r)
 	if err != nil {
 		return err
@@ -155,7 +161,7 @@ func (d *csvDecoder) Decode(r *batch.Record, i int) error {
 	for k, at := range d.at {
 		f := &d.fields[k]
 		switch {
-		case at < 0 || d.nulls.isNull(at, d.texts[at]):
+		case at < 0 || d.nulls.isNull(at, d.texts[at]) && !d.nulls.keepsEmptyText(f):
 			f.Column.SetNull(i)
 		case d.sql[k] != nil:
 			err = d.setSQL(d.sql[k], f.Column, i, at, dialect)
@@ -163,7 +169,7 @@ func (d *csvDecoder) Decode(r *batch.Record, i int) error {
 			err = d.set(f.Column, i, at, dialect)
 		}
 		if err != nil {
-			return d.nulls.explain(csvscan.FieldError(f.Name, d.texts[at], err), at, d.texts[at])
+			return d.nulls.explain(dialect.FieldError(f.Name, d.texts[at], err), at, d.texts[at])
 		}
 	}
 	return nil
@@ -171,25 +177,16 @@ func (d *csvDecoder) Decode(r *batch.Record, i int) error {
 
 // split fills d.texts with the cells of a record. It returns the record's row and its dialect.
 func (d *csvDecoder) split(r *batch.Record) (row []byte, dialect csvscan.Dialect, err error) {
-	inTopic := d.format.Separator != 0
-	if inTopic {
+	if d.format.InTopic() {
 		row = delimited.TrimLineEnd(r.Value)
-		dialect = csvscan.Dialect{Separator: d.format.Separator, Decimal: '.'}
+		dialect = d.format.Dialect
 	} else {
 		row = r.Value
 		dialect = csvscan.DialectOf(r)
 	}
-	d.texts, d.scratch, err = dialect.Split(row, d.texts[:0], d.scratch)
-	switch {
-	case err == nil && inTopic && len(d.texts) != d.columns:
-		err = batch.WithRemedy(fmt.Errorf("the record has %d cells, and the source has %d columns", len(d.texts), d.columns),
-			"declare a column for each cell, in their order, and check the separator")
-	case err == nil:
-		err = csvscan.Count(d.texts, d.columns)
-	}
-	if err != nil && !inTopic {
-		err = dialect.RecordError(row, err)
-	}
+	var unquoted []byte
+	d.texts, unquoted, err = dialect.SplitRecord(row, d.columns, d.texts[:0], d.mem.Tail(len(row)))
+	d.mem.Take(unquoted)
 	return row, dialect, err
 }
 
@@ -206,7 +203,7 @@ func (d *csvDecoder) setSQL(r *sqlReader, c *vec.Column, i, at int, dialect csvs
 			return err
 		}
 		return r.setLiteral(c, i, cell, err)
-	case d.format.Separator != 0 && r.typ == sqlfunc.Bytea && !r.isHexBytea(cell):
+	case d.format.InTopic() && r.typ == sqlfunc.Bytea && !r.isHexBytea(cell):
 		return d.setBase64(c, i, cell)
 	case r.takesEmpty:
 		d.noteIfEmpty(at)
@@ -226,7 +223,7 @@ func (d *csvDecoder) noteIfEmpty(at int) {
 // set stores the cell with index at in row i of a column. A cell that does not parse as it is written is cleaned first.
 func (d *csvDecoder) set(c *vec.Column, i, at int, dialect csvscan.Dialect) error {
 	cell, kind := d.texts[at], cellKind(c.Type.Kind)
-	if d.format.Separator != 0 && c.Type.Kind == vec.Bytes {
+	if d.format.InTopic() && c.Type.Kind == vec.Bytes {
 		return d.setBase64(c, i, cell)
 	}
 	if kind == csvscan.Text {
@@ -248,13 +245,12 @@ func (d *csvDecoder) set(c *vec.Column, i, at int, dialect csvscan.Dialect) erro
 }
 
 // setBase64 stores the bytes of a cell in a topic, which ksqlDB writes in base64.
-func (d *csvDecoder) setBase64(c *vec.Column, i int, cell []byte) (err error) {
-	start := len(d.scratch)
-	d.scratch, err = base64.StdEncoding.AppendDecode(d.scratch, cell)
+func (d *csvDecoder) setBase64(c *vec.Column, i int, cell []byte) error {
+	decoded, err := base64.StdEncoding.AppendDecode(d.mem.Tail(len(cell)), cell)
 	if err != nil {
 		return batch.WithRemedy(fmt.Errorf("the cell is not base64: %w", err), "declare the column as text")
 	}
-	return SetText(c, i, d.scratch[start:])
+	return SetText(c, i, d.mem.Take(decoded))
 }
 
 func cellKind(k vec.Kind) csvscan.Kind {
@@ -272,5 +268,5 @@ func cellKind(k vec.Kind) csvscan.Kind {
 	return csvscan.Text
 }
 
-// Reset frees the unquoted texts that the previous block's columns refer to.
-func (d *csvDecoder) Reset() { d.scratch = d.scratch[:0] }
+// Reset does nothing, because the unquoted texts are in the arena.
+func (*csvDecoder) Reset() {}

@@ -14,6 +14,7 @@ import (
 
 // csvNulls decides which cells of CSV records are null.
 type csvNulls struct {
+	rule     catalog.NullRule
 	texts    []string // the texts that stand for null
 	unquoted bool     // the texts stand for null only without quotes
 
@@ -27,7 +28,8 @@ type csvNulls struct {
 }
 
 func newCSVNulls(f *catalog.Format) csvNulls {
-	n := csvNulls{texts: f.Nulls, unquoted: f.UnquotedNulls}
+	n := csvNulls{rule: f.NullRule, texts: f.Nulls}
+	n.unquoted = n.rule == catalog.NullsUnquoted || n.rule == catalog.NullsByColumn
 	if n.unquoted && len(n.texts) == 0 {
 		n.texts = []string{""}
 	}
@@ -46,6 +48,11 @@ func (n *csvNulls) isNull(cell int, text []byte) bool {
 	return len(n.texts) > 0 && slices.Contains(n.texts, vec.Text(text)) && (!n.unquoted || !n.isQuoted(cell))
 }
 
+// keepsEmptyText reports whether an empty cell is the empty text in a field, because the field cannot be null.
+func (n *csvNulls) keepsEmptyText(f *catalog.Target) bool {
+	return n.rule == catalog.NullsByColumn && f.SQL != nil && f.SQL.NotNull
+}
+
 func (n *csvNulls) isQuoted(cell int) bool {
 	if len(n.quoted) == 0 {
 		if bytes.IndexByte(n.record, '"') < 0 {
@@ -59,7 +66,7 @@ func (n *csvNulls) isQuoted(cell int) bool {
 // noteEmpty is called for a cell that is read as the empty text. It warns of a file that writes such cells both with and
 // without quotes, unless the pipeline says which cells are null.
 func (n *csvNulls) noteEmpty(cell int, tc *plan.TaskContext) {
-	if len(n.texts) > 0 {
+	if n.rule != catalog.NullsUnstated {
 		return
 	}
 	if n.file != tc.Partition {
@@ -82,8 +89,10 @@ func (n *csvNulls) warning(s phrase.Speller) plan.Warning {
 	return plan.Warning{
 		Subject: "source " + n.file.Source + ", empty cells",
 		Text:    n.file.Topic + ` has both empty cells and "", as PostgreSQL writes null and the empty text; both are read as the empty text`,
-		Remedy: s.Sprintf("%s to read only the empty cells as null, or %s to read both as null",
+		Remedy: s.Sprintf(
+			"%s to read only the empty cells as null, or %s to read both as null, or %s to keep both as the empty text",
 			phrase.Set(phrase.Option("decode.csv.nulls", "unquoted").InSQL("nulls")),
-			phrase.Option("null_values", "").List().Where("there")),
+			phrase.Option("null_values", "").List().Where("there"),
+			phrase.Option("nulls", "listed")),
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/compile/rel"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/format/csvscan"
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
@@ -28,6 +29,9 @@ func FieldsOf(format *catalog.Format, columns rel.SourceColumns) (f plan.Fields)
 			if !c.Unused {
 				addUsedField(&f, format, c.Name)
 			}
+			if !c.Unused && format.Schema.OfEachFile && !format.SQL[c.Name].HasDefault() {
+				f.Required = append(f.Required, catalog.DataName(c.Name))
+			}
 		case c.Origin == rel.FromRecord && catalog.IsProperty(c.Name) && !format.Plain():
 			if alias := catalog.DataPrefix + c.Name; !slices.Contains(columns.Names(), alias) {
 				f.Hidden = append(f.Hidden, plan.HiddenField{Name: c.Name, Alias: alias, Read: !c.Unused})
@@ -43,24 +47,35 @@ func addField(f *plan.Fields, format *catalog.Format, path string) {
 	case format.Encoding == catalog.JSON:
 		f.JSON = append(f.JSON, path)
 		f.AnyCase = true
+		f.ByWords = true
 	case s.Missing != nil:
 		f.Columns = append(f.Columns, path)
 		f.Missing = s.Missing
 		f.Header = s.Header
+		f.InSchema = s.InSchema
 	}
 }
 
-// addUsedField adds a column to f.Used if the records can be text.
+// addUsedField adds a column to f.Used if the records are text, or have a schema.
 func addUsedField(f *plan.Fields, format *catalog.Format, column string) {
-	if format.Encoding != catalog.JSON && format.Encoding != catalog.CSV && format.Changes == nil {
+	if format.Encoding != catalog.JSON && format.Encoding != catalog.CSV && format.Changes == nil &&
+		format.Schema.InSchema == nil {
 		return
 	}
 	field := plan.UsedField{Path: catalog.DataName(column)}
 	if c := format.SQL[column]; c != nil {
 		field.IsDate = c.Type.Elem().Plain() == sqlfunc.Date
+		field.LocalZone = c.LocalZone()
 	}
-	if field.IsDate || format.TypeOf(column).Kind == vec.Time {
+	isTimeArray := format.SQL[column] != nil && format.SQL[column].Type.Elem().IsTime()
+	if isTimeArray || field.IsDate || format.TypeOf(column).Kind == vec.Time {
 		field.Times = cmp.Or(format.TimeFormat(field.Path), new(timefmt.Format))
+	}
+	kind := cellKind(format.TypeOf(column).Kind)
+	field.IsNumber = kind == csvscan.Integer || kind == csvscan.Real
+	if format.InTopic() {
+		f.Cells = format.Header
+		f.Dialect = format.Dialect
 	}
 	f.Used = append(f.Used, field)
 	f.InEvents = format.Changes != nil

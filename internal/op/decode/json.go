@@ -172,7 +172,7 @@ func (o *jsonObject) set(doc []byte, found []jsonscan.Span, i int, mem *jsonMemo
 					c.Int[i] = n
 					continue
 				}
-			case kind == vec.Time && f.Kind == jsonscan.String && (c.TimeFormat == nil || c.TimeFormat.Layout == nil):
+			case kind == vec.Time && f.Kind == jsonscan.String && c.TimeFormat.ReadsUTCAsIs():
 				if nanos, ok := m.times.Parse(doc[f.Start:f.End]); ok {
 					c.SetInstant(i, value.Instant{Nanos: nanos})
 					continue

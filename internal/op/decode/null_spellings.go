@@ -10,6 +10,8 @@ import (
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/value"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/format/csvscan"
 	"github.com/tridentd/tridentd/internal/format/debezium"
 )
 
@@ -36,9 +38,9 @@ func advise(err error, format string, args ...any) error {
 func (n *csvNulls) explain(err error, cell int, text []byte) error {
 	spelling := string(text)
 	switch {
-	case !spellsNull(spelling):
+	case !spellsNull(spelling), n.dialect.Origin == csvscan.RecordKey: // keys have no settings for nulls
 		return err
-	case n.unquoted && n.isQuoted(cell):
+	case n.rule == catalog.NullsUnquoted && n.isQuoted(cell):
 		return advise(err, "if %q stands for null, list it in null_values and remove the setting nulls, "+
 			"under which no cell in quotes is null", spelling)
 	}
@@ -46,6 +48,9 @@ func (n *csvNulls) explain(err error, cell int, text []byte) error {
 	setting := phrase.Option("decode.csv.null_values", texts...).List().InSQL("null_values")
 	if n.unquoted {
 		setting = phrase.Option("null_values", texts...).List().Where("next to nulls")
+	}
+	if n.rule == catalog.NullsByColumn && !n.isQuoted(cell) { // without it, "" would become null too
+		return advise(err, "if that stands for null, %s, %s", phrase.Set(setting), phrase.Option("nulls", "unquoted"))
 	}
 	return advise(err, "if that stands for null, %s", phrase.Set(setting))
 }

@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/timefmt"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 )
@@ -16,6 +17,7 @@ type Property struct {
 	catalog.Target
 	spelled    *sqlReader         // nil unless it is a catalog.Format.SpelledProperty
 	serialized *serializedDecoder // replaces spelled for a key that has a serializer
+	cell       *Key               // replaces spelled for a key that is one cell of CSV
 }
 
 // NewProperty returns the Property of a target. It may allocate values in mem.
@@ -25,6 +27,9 @@ func NewProperty(f *catalog.Format, target catalog.Target, mem *vec.Arena) Prope
 	case f.SpelledProperty(target.Name) == nil:
 	case target.Name == catalog.RecordKey && f.Key != nil && f.Key.Encoding == catalog.Serialized:
 		p.serialized = newSerializedDecoder(f.Key.Serializer, target, mem)
+	case target.Name == catalog.RecordKey && f.Key != nil && f.Key.Encoding == catalog.CSV && len(f.Key.Header) == 1:
+		target.Name = f.Key.Header[0]
+		p.cell = new(newKey(f.Key, []catalog.Target{target}, mem))
 	default:
 		p.spelled = newSQLReader(target, mem)
 	}
@@ -36,6 +41,9 @@ func (p *Property) Set(i int, r *batch.Record, from *batch.Partition) error {
 	name, c := p.Name, p.Column
 	switch name {
 	case catalog.RecordKey:
+		if p.cell != nil {
+			return p.cell.Decode(r, i)
+		}
 		return p.setBytes(i, r.Key)
 	case catalog.Topic:
 		c.Str[i] = vec.Raw(from.Topic)
@@ -50,7 +58,11 @@ func (p *Property) Set(i int, r *batch.Record, from *batch.Partition) error {
 		case r.Timestamp < minMillis || r.Timestamp > maxMillis:
 			return fmt.Errorf("the record's timestamp of %d ms lies outside the years %d to %d", r.Timestamp, FirstYear, LastYear)
 		default:
-			c.Int[i] = r.Timestamp * int64(time.Millisecond)
+			at := time.UnixMilli(r.Timestamp)
+			if zone := p.SQL.LocalZone(); zone != nil {
+				at = timefmt.Wall(at, zone)
+			}
+			c.Int[i] = at.UnixNano()
 		}
 	case "key", "value":
 		b := r.Value

@@ -31,7 +31,7 @@ type sqlReader struct {
 	declared sqlfunc.Type // the column's declared type, for messages
 
 	changes    bool // the values come from Debezium
-	takesEmpty bool // see hasEmptyValue
+	takesEmpty bool // see HasEmptyValue
 
 	element  vec.Column // has one row
 	elements []value.Value
@@ -45,11 +45,13 @@ func newSQLReader(f catalog.Target, mem *vec.Arena) *sqlReader {
 	}
 	r := &sqlReader{
 		name: f.SQL.Name, typ: f.SQL.Type.Elem().Plain(), array: f.SQL.Type.Array, times: f.Column.TimeFormat,
-		memory: jsonMemory{Arena: mem, json: jsonvalue.Decoder{Exact: true}}, takesEmpty: hasEmptyValue(f.SQL.Type),
+		memory: jsonMemory{Arena: mem, json: jsonvalue.Decoder{Exact: true}}, takesEmpty: HasEmptyValue(f.SQL.Type),
 		declared: f.SQL.Type,
 	}
 	if r.typ == sqlfunc.Date {
 		f.Column.TimeFormat = r.times.ForDates()
+	} else if zone := f.SQL.LocalZone(); zone != nil {
+		f.Column.TimeFormat = r.times.ForLocalTimes(zone)
 	}
 	r.element.TimeFormat = f.Column.TimeFormat
 	r.element.Reset(r.typ.Decoded(), 1)

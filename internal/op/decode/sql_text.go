@@ -128,6 +128,9 @@ func (r *sqlReader) literalTime(text string, refused error) (value.Value, bool) 
 	at := written.InstantIn(zone)
 	if r.typ == sqlfunc.Date {
 		at = written.Date
+	} else if f := r.element.TimeFormat; f != nil && f.Local != nil && written.Zone != nil {
+		v, err := value.FromTime(timefmt.Wall(at.Time(), f.Local))
+		return v, err == nil
 	}
 	v, err := value.FromTime(at.Time())
 	return v, err == nil
@@ -136,15 +139,15 @@ func (r *sqlReader) literalTime(text string, refused error) (value.Value, bool) 
 // literalZone returns the zone of a literal that names none. ok is false if the options allow no literal. A zone alone
 // allows one for a timestamptz, because SET timezone gives every such column that option.
 func (r *sqlReader) literalZone() (_ *time.Location, ok bool) {
-	if r.times == nil || *r.times == (timefmt.Format{IgnoresZones: true}) {
+	if r.times == nil || r.times.Zone == nil && r.times.Unit == 0 && r.times.Layout == nil {
 		return time.UTC, true
 	}
 	onlyZone := r.times.Zone != nil && r.times.Unit == 0 && r.times.Layout == nil
 	return r.times.Zone, onlyZone && r.typ == sqlfunc.Timestamptz
 }
 
-// hasEmptyValue reports whether the empty text is a value of a type.
-func hasEmptyValue(t sqlfunc.Type) bool {
+// HasEmptyValue reports whether the empty text is a value of a type.
+func HasEmptyValue(t sqlfunc.Type) bool {
 	if _, builtIn := sqltype.BuiltIn(t.Name()); builtIn && t.IsOpaque() {
 		return slices.Contains([]string{"char", "name", "tsquery", "tsvector", "varbit", "xml"}, t.Name())
 	}

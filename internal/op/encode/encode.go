@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/timefmt"
 	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
@@ -18,13 +19,14 @@ type Encoder struct {
 	write *rel.Write
 
 	columns  []*vec.Column
-	members  []jsonColumn       // one for each of columns
-	all      []int              // the indices of all columns
-	writer   catalog.RowWriter  // nil for JSON
-	validate func([]byte) error // may be nil
-	keys     *vec.Column        // nil for none
-	key      *schemaKey         // replaces keys if they have a schema
-	envelope *envelope          // nil for none
+	members  []jsonColumn      // one for each of columns
+	all      []int             // the indices of all columns
+	writer   catalog.RowWriter // nil for JSON
+	validate catalog.Validator // may be nil
+	keys     *vec.Column       // nil for none
+	localKey []string          // see catalog.Sink
+	key      *schemaKey        // replaces keys if they have a schema
+	envelope *envelope         // nil for none
 
 	nameFolder  func(time.Time) string
 	folderTimes *vec.Column // nil if the sink has no directories
@@ -40,6 +42,7 @@ type jsonColumn struct {
 	lead    []byte // a comma, the name as a JSON key and a colon
 	times   value.TimeWriter
 	numbers bool // its decimals are written as numbers
+	local   bool // its timestamps are written without a zone
 }
 
 // New returns the encoder of a write. column returns where the caller keeps a column, or nil for 0. computed returns
@@ -51,7 +54,10 @@ func New(w *rel.Write, to *catalog.Sink, column func(rel.ColumnID) *vec.Column, 
 		}
 		return computed(x)
 	}
-	e := &Encoder{write: w, keys: optional(w.Key), envelope: newEnvelope(w, optional), nameFolder: to.Folder, folderTimes: column(w.FolderTime)}
+	e := &Encoder{
+		write: w, keys: optional(w.Key), localKey: to.LocalKey, envelope: newEnvelope(w, to.LocalHeaders, optional),
+		nameFolder: to.Folder, folderTimes: column(w.FolderTime),
+	}
 	fields := rel.Fields(w.Fields)
 	for i, c := range w.Fields {
 		values := column(c.ID)
@@ -63,7 +69,8 @@ func New(w *rel.Write, to *catalog.Sink, column func(rel.ColumnID) *vec.Column, 
 		lead := append(value.AppendJSON(append(make([]byte, 0, shortLead), ','), value.StringOf(c.Name)), ':')
 		e.columns = append(e.columns, values)
 		numbers := to.WritesNumbers != nil && to.WritesNumbers(c.Name)
-		e.members = append(e.members, jsonColumn{lead: lead, numbers: numbers})
+		local := to.WritesLocalTime != nil && to.WritesLocalTime(c.Name)
+		e.members = append(e.members, jsonColumn{lead: lead, numbers: numbers, local: local})
 		e.all = append(e.all, i)
 	}
 	if to.NewWriter != nil {
@@ -73,9 +80,20 @@ func New(w *rel.Write, to *catalog.Sink, column func(rel.ColumnID) *vec.Column, 
 		e.key = newSchemaKey(w, to, computed)
 	}
 	if to.NewValidator != nil {
-		e.validate = to.NewValidator()
+		e.validate = to.NewValidator(e.ordinaryColumns())
 	}
 	return e
+}
+
+// ordinaryColumns returns the columns that are written as members of a JSON object, by name. It omits local times.
+func (e *Encoder) ordinaryColumns() map[string]*vec.Column {
+	columns := map[string]*vec.Column{}
+	for i, c := range e.write.Fields {
+		if e.writer == nil && !e.write.Plain && !e.members[i].local {
+			columns[c.Name] = e.columns[i]
+		}
+	}
+	return columns
 }
 
 // Encode fills in the record of row i, which deletes its key if remove is set. It returns how many bytes that takes in
@@ -108,7 +126,7 @@ func (e *Encoder) fill(r *sink.Record, out *Arena, i int, remove bool) (err erro
 	}
 	start := len(out.bytes)
 	if e.keys != nil && !e.keys.IsNull(i) {
-		out.bytes = appendKeyText(out.bytes, e.keys.Value(i))
+		out.bytes = appendKey(out.bytes, e.keys.Value(i), e.localKey)
 		r.Key, start = out.since(start), len(out.bytes)
 	}
 	switch {
@@ -121,7 +139,7 @@ func (e *Encoder) fill(r *sink.Record, out *Arena, i int, remove bool) (err erro
 	case remove, e.write.Plain && e.columns[0].IsNull(i):
 		return nil
 	case e.write.Plain && e.writer == nil:
-		out.bytes, err = appendPlain(out.bytes, e.columns[0].Value(i), e.write.Text)
+		out.bytes, err = appendPlain(out.bytes, e.columns[0].Value(i), e.write.Text, e.members[0].local)
 	case e.writer == nil:
 		out.bytes = e.appendObject(out.bytes, i, e.all)
 	default:
@@ -129,7 +147,7 @@ func (e *Encoder) fill(r *sink.Record, out *Arena, i int, remove bool) (err erro
 	}
 	r.Value = out.since(start)
 	if err == nil && e.validate != nil {
-		err = e.validate(r.Value)
+		err = e.validate(i, r.Value)
 	}
 	return err
 }
@@ -172,6 +190,8 @@ func (e *Encoder) appendObject(dst []byte, i int, columns []int) []byte {
 			dst = value.AppendJSONInt(dst, c.Int[i])
 		case kind == vec.String:
 			dst = value.AppendJSONString(dst, c.Str[i])
+		case m.local:
+			dst = timefmt.AppendLocalJSON(dst, c.Value(i))
 		case kind == vec.Time:
 			dst = append(m.times.Append(append(dst, '"'), c.Instant(i)), '"')
 		case m.numbers:

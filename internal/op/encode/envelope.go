@@ -20,6 +20,7 @@ type envelope struct {
 	decl             *rel.Write
 	topic, timestamp *vec.Column // nil if not set
 	headers          []*vec.Column
+	localHeaders     []string // see catalog.Sink
 
 	topics map[string]string // valid topic names seen so far, so that rows share their strings
 	name   []byte            // scratch
@@ -29,11 +30,11 @@ type envelope struct {
 const maxTopics = 4096
 
 // newEnvelope returns nil if the records keep all defaults.
-func newEnvelope(d *rel.Write, computed func(*scalar.Expr) *vec.Column) *envelope {
+func newEnvelope(d *rel.Write, localHeaders []string, computed func(*scalar.Expr) *vec.Column) *envelope {
 	if d.Topic == nil && d.Timestamp == nil && len(d.Headers) == 0 {
 		return nil
 	}
-	e := &envelope{decl: d, topics: map[string]string{}}
+	e := &envelope{decl: d, localHeaders: localHeaders, topics: map[string]string{}}
 	e.topic, e.timestamp = computed(d.Topic), computed(d.Timestamp)
 	for _, h := range d.Headers {
 		e.headers = append(e.headers, computed(h.Value))
@@ -64,8 +65,9 @@ func (e *envelope) fill(r *sink.Record, i int, out *Arena) (err error) {
 	for k, c := range e.headers {
 		if !c.IsNull(i) {
 			start := len(out.bytes)
-			out.bytes = appendKeyText(out.bytes, c.Value(i))
-			out.headers = append(out.headers, batch.Header{Key: e.decl.Headers[k].Name, Value: out.since(start)})
+			name := e.decl.Headers[k].Name
+			out.bytes = appendText(out.bytes, c.Value(i), slices.Contains(e.localHeaders, name))
+			out.headers = append(out.headers, batch.Header{Key: name, Value: out.since(start)})
 		}
 	}
 	r.Headers = slices.Clip(out.headers[first:])
@@ -109,9 +111,9 @@ func recordTime(v value.Value) (int64, error) {
 var errNotUTF8 = phrase.Errorf("the value is not UTF-8: use %s", phrase.Encode("bytes"))
 
 // appendPlain appends a field as a record's whole value.
-func appendPlain(dst []byte, v value.Value, text bool) ([]byte, error) {
+func appendPlain(dst []byte, v value.Value, text, isLocal bool) ([]byte, error) {
 	start := len(dst)
-	dst = appendKeyText(dst, v)
+	dst = appendText(dst, v, isLocal)
 	if text && !utf8.Valid(dst[start:]) {
 		return dst, errNotUTF8
 	}

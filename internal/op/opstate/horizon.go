@@ -21,13 +21,10 @@ type Horizon struct {
 // Expiry is the least event time, in nanoseconds, after which a TTL upstream can retract a row. It is 0 without a TTL.
 type Expiry int64
 
-// Reaches reports whether a row with the given time may have expired by now.
-func (e Expiry) Reaches(at, now int64) bool { return e != 0 && Plus(at, int64(e)) <= now }
-
-// Excuses is Reaches for a late retraction. That is then not rejected, because an operator cannot tell it from a delete.
-// The run warns of that once for each step.
+// Excuses reports whether a late retraction of a row with the given time may be its expiry. It is then not rejected,
+// because an operator cannot tell it from a delete. The run warns of that once for each step.
 func (e Expiry) Excuses(c *plan.KeyContext, step string, at int64) bool {
-	if !e.Reaches(at, c.Now) {
+	if e == 0 || Plus(at, int64(e)) > c.Now {
 		return false
 	}
 	c.Warn(plan.Warning{

@@ -17,6 +17,7 @@ import (
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
 	"github.com/tridentd/tridentd/internal/format/schemaid"
 	"github.com/tridentd/tridentd/internal/op/decode"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // Schemas says where the schemas of records come from.
@@ -35,17 +36,19 @@ type decoder struct {
 	mem     *vec.Arena
 	current schemaReader                 // the reader to use without a registry
 	omitted map[string]string            // that of the last record with a schema ID
+	members []string                     // likewise
 	readers schemaid.Cache[schemaReader] // the readers to use with a registry
 	lacking map[string]string            // the fields that the current file does not have
 }
 
 // schemaReader decodes the records of one writer schema.
 type schemaReader struct {
-	rows interface{ Read(b []byte, i int) error }
+	rows rowReader
 	err  error // why no such record can be decoded, or nil
 	// omitted has the fields that such a record does not have, even after it is resolved to the pipeline's schema.
 	omitted map[string]string
-	bare    bool // see schemacodec.AvroSchema.IsBare
+	members []string // the names of its own fields
+	bare    bool     // see schemacodec.AvroSchema.IsBare
 }
 
 // NewDecoder returns a decoder of the given fields for one task.
@@ -66,12 +69,15 @@ func (d *decoder) avro(writer *schemacodec.AvroSchema) schemaReader {
 	readAs := cmp.Or(d.schemas.Avro, writer)
 	targets := targetsOf(d.fields, readAs.Meaning)
 	r, err := schemacodec.NewAvroReader(writer, d.schemas.Avro, targets, d.mem, decode.SetValue)
-	return schemaReader{rows: r, err: err, omitted: readAs.Missing(d.names()), bare: writer.IsBare()}
+	return schemaReader{
+		rows: withZones(r, d.fields, readAs.Meaning), err: err, omitted: readAs.Missing(d.names()), members: readAs.Members(),
+		bare: writer.IsBare(),
+	}
 }
 
 func (d *decoder) proto(m *schemacodec.ProtoMessage) schemaReader {
 	r := schemacodec.NewProtoReader(m, targetsOf(d.fields, m.Meaning), d.mem, decode.SetValue)
-	return schemaReader{rows: r, omitted: m.Missing(d.names())}
+	return schemaReader{rows: withZones(r, d.fields, m.Meaning), omitted: m.Missing(d.names()), members: m.Members()}
 }
 
 func (d *decoder) Header(header []string) error {
@@ -115,6 +121,14 @@ func (d *decoder) Omits(field string) bool {
 	return omits
 }
 
+// Members names the fields in the schema of the last record. See decode.LostFieldCheck.
+func (d *decoder) Members() []string {
+	if d.schemas.Registry != nil {
+		return d.members
+	}
+	return d.current.members
+}
+
 func (d *decoder) Reset() {}
 
 // SetLookups implements schemaid.Decoder.
@@ -147,6 +161,7 @@ func (d *decoder) tagged(r *batch.Record, i int) error {
 		return known.err
 	}
 	d.omitted = known.omitted
+	d.members = known.members
 	if known.bare {
 		data = schemacodec.AppendWithLength(d.mem.Alloc(len(data) + binary.MaxVarintLen64)[:0], data)
 	}
@@ -159,7 +174,7 @@ func (d *decoder) readerOf(ctx context.Context, tag []byte) (_ schemaReader, las
 	switch {
 	case d.schemas.Proto != nil:
 		lasts, err := registry.Expect(ctx, tag, d.schemas.Proto)
-		return schemaReader{rows: d.current.rows, err: err, omitted: d.current.omitted}, lasts
+		return schemaReader{rows: d.current.rows, err: err, omitted: d.current.omitted, members: d.current.members}, lasts
 	case d.schemas.Protobuf:
 		m, err := registry.MessageOf(ctx, tag)
 		if err != nil {
@@ -179,15 +194,50 @@ func (d *decoder) readerOf(ctx context.Context, tag []byte) (_ schemaReader, las
 	return r, true
 }
 
-// MissingInRegistry is the plan.Fields.Missing for the headers of schemaid.Header.
-func (s Schemas) MissingInRegistry(header, paths []string) map[string]string {
-	ctx, tag := schemaid.ParseHeader(header)
-	if s.Protobuf {
-		if m, err := schemacodec.LookupsOf(s.Registry).MessageOf(ctx, tag); err == nil {
-			return m.Missing(paths)
-		}
-	} else if writer, err := schemacodec.LookupsOf(s.Registry).AvroOf(ctx, tag); err == nil {
-		return writer.Missing(paths)
+// described is a schema of Avro or Protobuf.
+type described interface {
+	Missing(paths []string) map[string]string
+	Spelled(path string) string
+	Meaning(path string) schemacodec.Meaning
+}
+
+// schemaOf returns the schema by which the records with a header are read, or nil if it is unknown. The header is a
+// file's, or else a result of schemaid.Header.
+func (s Schemas) schemaOf(header []string) (found described) {
+	var err error
+	switch {
+	case s.Avro != nil:
+		return s.Avro
+	case s.Proto != nil:
+		return s.Proto
+	case s.Container && len(header) == 1:
+		found, err = schemacodec.ParseAvroWriter(header[0])
+	case s.Registry == nil || header == nil:
+	case s.Protobuf:
+		found, err = schemacodec.LookupsOf(s.Registry).MessageOf(schemaid.ParseHeader(header))
+	default:
+		found, err = schemacodec.LookupsOf(s.Registry).AvroOf(schemaid.ParseHeader(header))
+	}
+	if err != nil {
+		return nil
+	}
+	return found
+}
+
+// Missing implements plan.Fields.Missing.
+func (s Schemas) Missing(header, paths []string) map[string]string {
+	if found := s.schemaOf(header); found != nil {
+		return found.Missing(paths)
 	}
 	return nil
+}
+
+// InSchema implements plan.Fields.InSchema.
+func (s Schemas) InSchema(header []string, path string) plan.SchemaField {
+	found := s.schemaOf(header)
+	if found == nil {
+		return plan.SchemaField{}
+	}
+	m := found.Meaning(path)
+	return plan.SchemaField{Path: found.Spelled(path), IsLocalTime: schemacodec.IsLocalTime(m), IsInstant: schemacodec.IsInstant(m)}
 }

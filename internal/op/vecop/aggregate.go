@@ -86,7 +86,7 @@ func (s *combineStep) run(sel []int32) []int32 {
 	case s.simple:
 		sel = s.assign(sel)
 	case s.c.slides != nil && s.times != nil:
-		sel = s.withOpenSpan(sel)
+		sel = s.withoutLateSpans(sel)
 	case s.fixed != nil && s.times != nil:
 		sel = s.withoutLate(sel)
 	}
@@ -139,18 +139,13 @@ func (s *combineStep) assign(sel []int32) []int32 {
 	return kept
 }
 
-// withoutLate returns the rows that belong to at least one open window.
+// withoutLate returns the rows whose windows are all open.
 func (s *combineStep) withoutLate(sel []int32) []int32 {
 	kept := s.kept[:0]
 	for _, i := range sel {
-		record := s.f.records[i]
-		p := s.paneOf(s.times.Int[record])
-		if len(p.open) == 0 {
-			s.tooLate(i, p.all[len(p.all)-1])
+		if p := s.paneOf(s.times.Int[s.f.records[i]]); p.isLate {
+			s.tooLate(i, p.lastClosed)
 			continue
-		}
-		if len(p.open) < len(p.all) && len(s.late.branches) == 0 {
-			s.t.notePartlyLate(record, s.to.WindowLabel, s.c.mark, p.all[0], s.times.Int[record])
 		}
 		kept = append(kept, i)
 	}
@@ -165,7 +160,7 @@ func (s *combineStep) tooLate(row int32, start int64) {
 			start = s.closing.from.Int[row]
 		}
 		at := s.times.Int[record]
-		s.t.rejectLate(record, s.to.WindowLabel, s.c.mark.Delay(at), s.to.Windows.ClosedCause(s.c.mark, start, at))
+		s.t.rejectLate(s.c.x, record, s.to.WindowLabel, s.c.mark.Delay(at), s.to.Windows.ClosedCause(s.c.mark, start, at))
 	}
 }
 
@@ -179,7 +174,7 @@ func (s *combineStep) group(sel []int32) {
 	s.chooseEncodings()
 	for n, i := range sel {
 		if s.c.slides != nil {
-			keys = s.appendOpenSpan(keys, i)
+			keys = s.appendSpan(keys, i)
 		} else if s.fixed != nil {
 			keys = s.appendWindow(keys, s.starts[n])
 		}

@@ -267,7 +267,7 @@ func (s *changeStep) begin(tc *plan.TaskContext) { beginAll(s.late.branches, tc)
 func (s *changeStep) isLate(i int32) bool {
 	at, mark := s.t.times.Int[s.f.records[i]], int64(s.t.tc.Watermark(s.out.to.TimeSources))
 	if at < s.horizon.Start(mark) && !s.late.take(i) {
-		s.t.rejectLate(s.f.records[i], s.label, s.horizon.Delay(at, mark), s.horizon.Cause(at, mark))
+		s.t.rejectLate(s.out.to, s.f.records[i], s.label, s.horizon.Delay(at, mark), s.horizon.Cause(at, mark))
 	}
 	return at < s.horizon.Start(mark)
 }

@@ -166,8 +166,7 @@ func (c compiler) exchangesOf(x *stages.Operator, states stored.States) []*plan.
 			own = append(own, early.Insert(e, x.Slot+1, op.Windows.EarlyInterval()))
 		}
 		if x.Relayed {
-			divertsLate := slices.ContainsFunc(x.Entries, func(s *stages.Step) bool { return len(s.Next) > 0 })
-			return slices.Insert(own, 0, stored.Retracting(x, op).InstallWindowed(e, x.Slot, op.WindowLabel, divertsLate))
+			return slices.Insert(own, 0, stored.Retracting(x, op).InstallWindowed(e, x.Slot, op.WindowLabel))
 		}
 		var helpers []*plan.Exchange
 		if x.FiltersDistinct {

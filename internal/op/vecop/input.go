@@ -37,11 +37,12 @@ type recordInput struct {
 	// These are empty unless the source is a table in SQL. The second also covers the fields of the key.
 	conformFields, conformProperties decode.Conformer
 
-	columns   []string // the header that the decoder was given last
-	hasHeader bool
-	inPath    hive.Columns // of the file with that header
-	fromPath  decode.PartitionColumns
-	defaults  decode.Defaults
+	columns    []string // the header that the decoder was given last
+	hasHeader  bool
+	inPath     hive.Columns // of the file with that header
+	fromPath   decode.PartitionColumns
+	defaults   decode.Defaults
+	lostFields *decode.LostFieldCheck // may be nil
 
 	tombstones     bool    // a record without a value deletes a row of a table
 	deleted        []int32 // those records of the block
@@ -95,6 +96,7 @@ func (in *recordInput) begin(tc *plan.TaskContext) {
 
 func (in *recordInput) openDecoders() {
 	in.decoder = decode.New(in.format, in.fields, &in.mem, &in.task)
+	in.lostFields = decode.NewLostFieldCheck(in.format, in.decoder)
 	if len(in.key.Fields) > 0 {
 		in.key.Decoder = decode.New(in.format.Key, in.key.Fields, &in.mem, nil)
 	}
@@ -196,6 +198,11 @@ func (in *recordInput) record(rec *batch.Record, i int) error {
 			return decode.ErrTombstone
 		}
 		if err = decode.Tagged(in.decoder, rec, i, err); err != nil {
+			return err
+		}
+	}
+	if in.lostFields != nil {
+		if err := in.lostFields.Check(rec); err != nil {
 			return err
 		}
 	}

@@ -287,8 +287,8 @@ func (s *upsertStep) reportIfLate(i int32, at int64) {
 		return
 	}
 	tc.Warn(s.late.Warning(tc.Speller, s.table.State.Name, at, mark))
-	if tc.ExtendsPartlyLate(mark.Delay(at)) {
-		s.t.notePartlyLateAs(s.f.records[i], asof.LateVersion(tc.Speller, s.table.State.Name, at, mark))
+	if tc.ExtendsLateVersions(mark.Delay(at)) {
+		s.t.noteLateVersion(s.f.records[i], asof.LateVersion(tc.Speller, s.table.State.Name, at, mark))
 	}
 }
 

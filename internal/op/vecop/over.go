@@ -74,7 +74,7 @@ func (s *overStep) run(sel []int32) []int32 {
 			if at := s.closing.or(s.times.Int[record], i); !mark.Passed(at) {
 				s.kept = append(s.kept, i)
 			} else if !s.late.take(i) {
-				s.t.rejectLate(record, s.label, mark.Delay(at), mark.PassedCause(at))
+				s.t.rejectLate(s.sender.out.to, record, s.label, mark.Delay(at), mark.PassedCause(at))
 			}
 		}
 		s.late.flush()

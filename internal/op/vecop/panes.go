@@ -11,7 +11,8 @@ import (
 type pane struct {
 	from, last int64   // its first and its last instant, or any span within it
 	all        []int64 // the starts of the windows, earliest first
-	open       []int64 // those that have not closed
+	isLate     bool    // one of them has closed
+	lastClosed int64   // the start of the last one that has
 }
 
 // panes finds the groups of rows that belong to several windows. The groups of a key are the same throughout a pane, so
@@ -25,7 +26,7 @@ type panes struct {
 	groups []int32
 
 	numbers []int32 // in keys, of the rows that are being looked up
-	rows    []int32 // the block's rows, once for each open window
+	rows    []int32 // the block's rows, once for each window
 	key     []byte
 }
 
@@ -51,10 +52,8 @@ func (s *combineStep) paneOf(at int64) *pane {
 	copy(ps.recent[1:], ps.recent[:])
 	ps.known = min(ps.known+1, len(ps.recent))
 	p := &ps.recent[0]
-	*p = pane{from: at, last: at, all: all, open: all}
-	for len(p.open) > 0 && s.c.mark.Closed(s.layout.End(p.open[0])) { // windows end in the order in which they start
-		p.open = p.open[1:]
-	}
+	*p = pane{from: at, last: at, all: all}
+	p.lastClosed, p.isLate = s.c.mark.LastClosed(&s.layout, all)
 	every := s.layout.Slide
 	if every == 0 {
 		every = s.layout.Size
@@ -77,14 +76,14 @@ func (s *combineStep) rowTime(i int32, batchTime int64) int64 {
 	return s.times.Int[s.f.records[i]]
 }
 
-// groupByPane returns each row once for each open window that contains it, and finds the group of each.
+// groupByPane returns each row once for each window that contains it, and finds the group of each.
 func (s *combineStep) groupByPane(sel []int32) []int32 {
 	ps, batchTime := &s.panes, s.t.tc.Batch.Time.UnixNano()
 	ps.rows = ps.rows[:0]
 	if s.layout.Slide == 0 { // a row has one window, so there is nothing to share
 		s.starts = s.starts[:0]
 		for _, i := range sel {
-			for _, start := range s.paneOf(s.rowTime(i, batchTime)).open {
+			for _, start := range s.paneOf(s.rowTime(i, batchTime)).all {
 				ps.rows = append(ps.rows, i)
 				s.starts = append(s.starts, start)
 			}
@@ -128,7 +127,7 @@ func (s *combineStep) addPaneKey(i int32, p *pane) {
 	ps := &s.panes
 	keys, ends := s.key[:0], s.keyEnds[:0]
 	ps.key = s.appendGroupKey(ps.key[:0], int(i))
-	for _, start := range p.open {
+	for _, start := range p.all {
 		keys = append(s.appendWindow(keys, start), ps.key...)
 		ends = append(ends, len(keys))
 	}

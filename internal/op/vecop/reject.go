@@ -36,29 +36,18 @@ func (t *task) reject(record int32, kind plan.RejectKind, step, cause string) {
 	t.rejected = append(t.rejected, rejection{record: record, kind: kind, step: step, cause: cause})
 }
 
-// rejectLate rejects a row that the watermark has passed by delay.
-func (t *task) rejectLate(record int32, step string, delay time.Duration, cause string) {
-	t.rejected = append(t.rejected, rejection{record: record, kind: plan.RejectLate, step: step, cause: cause, delay: delay})
+// rejectLate rejects a row for an operator whose watermark has passed it by delay.
+func (t *task) rejectLate(to *stages.Operator, record int32, step string, delay time.Duration, cause string) {
+	if t.tc.ReportsLate(to.Slot) {
+		t.rejected = append(t.rejected, rejection{record: record, kind: plan.RejectLate, step: step, cause: cause, delay: delay})
+	}
 }
 
-// notePartlyLate reports a row with the event time at, which has missed the sliding window that begins at start, but
-// counts in a later one.
-func (t *task) notePartlyLate(record int32, step string, mark plan.Watermark, start, at int64) {
-	if !t.tc.Silent {
-		t.tc.Warn(plan.PartlyLateWarning(step))
-	}
-	delay := mark.Delay(at)
-	if !t.tc.ExtendsPartlyLate(delay) {
-		return
-	}
-	t.notePartlyLateAs(record, &plan.Rejected{Kind: plan.RejectLate, Step: step, Cause: mark.ClosedCause(start, at), Delay: delay})
-}
-
-// notePartlyLateAs adds the origin of a record to row, and reports it.
-func (t *task) notePartlyLateAs(record int32, row *plan.Rejected) {
+// noteLateVersion adds the origin of a record to row, and reports it.
+func (t *task) noteLateVersion(record int32, row *plan.Rejected) {
 	row.Offset = t.records[record].Offset
 	row.From, _ = t.feeder.origin(record)
-	t.tc.NotePartlyLate(row)
+	t.tc.NoteLateVersion(row)
 }
 
 // rejectUndecodable rejects a record that the decoder failed on.

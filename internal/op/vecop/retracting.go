@@ -150,29 +150,23 @@ func (s *retractingStep) sendToWindows(i int32) {
 	at := s.timeOf(i)
 	lateness := s.blockLateness()
 	s.starts = s.layout.Starts(s.starts[:0], at)
-	if last := s.starts[len(s.starts)-1]; lateness != aggregate.Applied && s.mark.Closed(s.layout.End(last)) {
+	if last, isLate := s.mark.LastClosed(&s.layout, s.starts); isLate && lateness != aggregate.Applied {
 		taken := s.late.take(i)
 		if !s.updates {
 			if !taken {
 				if s.closing.from != nil {
 					last, at = s.closing.from.Int[i], s.t.times.Int[record]
 				}
-				s.t.rejectLate(record, s.out.to.Node.(*rel.Aggregate).WindowLabel, s.mark.Delay(at), s.windows.ClosedCause(s.mark, last, at))
+				label := s.out.to.Node.(*rel.Aggregate).WindowLabel
+				s.t.rejectLate(s.out.to, record, label, s.mark.Delay(at), s.windows.ClosedCause(s.mark, last, at))
 			}
 			return
 		}
 	}
-	isPartlyLate := lateness != aggregate.Applied && !s.updates && s.mark.Closed(s.layout.End(s.starts[0]))
-	if isPartlyLate && len(s.late.branches) == 0 {
-		s.t.notePartlyLate(record, s.out.to.Node.(*rel.Aggregate).WindowLabel, s.mark, s.starts[0], at)
-	}
 	for n, start := range s.starts {
-		if isPartlyLate && s.mark.Closed(s.layout.End(start)) {
-			continue
-		}
 		l.keys = s.out.appendKey(aggregate.AppendWindow(l.keys, s.window, start), s.keys, int(i))
 		s.out.start(s.updates, record)
-		l.data = s.appendRow(s.appendHead(l.data, lateness.In(n, len(s.starts)), i), i)
+		l.data = s.appendRow(s.appendHead(l.data, lateness.In(n), i), i)
 		l.add(s.f.offsets[i], s.path)
 		s.orderKeys.note(&l.orderKeys, i)
 	}

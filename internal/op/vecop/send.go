@@ -215,7 +215,7 @@ func (s *sendStep) run(sel []int32) []int32 {
 			at = s.times.Int[record]
 			if out.clock.Passed(at) && !s.isNeverDuplicate(i) {
 				if !s.dropsLate && !s.late.take(i) {
-					s.t.rejectLate(record, s.label, out.clock.Delay(at), out.lateCause(at))
+					s.t.rejectLate(out.to, record, s.label, out.clock.Delay(at), out.lateCause(at))
 				}
 				continue
 			}

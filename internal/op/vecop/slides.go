@@ -7,23 +7,18 @@ import (
 // This file holds the aggregates that hide their open sliding windows. In their combiners, a group stands for all open
 // windows of its rows, and its key begins with their span.
 
-// withOpenSpan is withoutLate for such an aggregate.
-func (s *combineStep) withOpenSpan(sel []int32) []int32 {
+// withoutLateSpans is withoutLate for such an aggregate.
+func (s *combineStep) withoutLateSpans(sel []int32) []int32 {
 	kept := s.kept[:0]
 	for _, i := range sel {
-		record := s.f.records[i]
-		at := s.times.Int[record]
+		at := s.times.Int[s.f.records[i]]
 		if at >= int64(s.c.mark) { // all its windows end later
 			kept = append(kept, i)
 			continue
 		}
-		span := s.c.slides.Of(at)
-		if span.To <= s.c.firstOpen {
-			s.tooLate(i, s.c.slides.Start(span.To-1))
+		if span := s.c.slides.Of(at); span.From < s.c.firstOpen {
+			s.tooLate(i, s.c.slides.Start(min(span.To, s.c.firstOpen)-1))
 			continue
-		}
-		if span.From < s.c.firstOpen && len(s.late.branches) == 0 {
-			s.t.notePartlyLate(record, s.to.WindowLabel, s.c.mark, s.c.slides.Start(span.From), at)
 		}
 		kept = append(kept, i)
 	}
@@ -31,10 +26,9 @@ func (s *combineStep) withOpenSpan(sel []int32) []int32 {
 	return kept
 }
 
-// appendOpenSpan appends the span of the open windows of row i.
-func (s *combineStep) appendOpenSpan(dst []byte, i int32) []byte {
+// appendSpan appends the span of the windows of row i.
+func (s *combineStep) appendSpan(dst []byte, i int32) []byte {
 	span := s.c.slides.Of(s.rowTime(i, s.c.batchTime))
-	span.From = max(span.From, s.c.firstOpen)
 	return s.c.slides.AppendSpan(dst, span)
 }
 

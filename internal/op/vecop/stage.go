@@ -186,22 +186,6 @@ func (s *stage) origin(row int32) (*plan.Origin, []byte) {
 	return &plan.Origin{Partition: s.t.tc.Batch.Ranges[ref.Partition-1].Partition, Offset: ref.Offset}, s.document(row)
 }
 
-// document returns the used fields of a row of the block as JSON.
-func (s *stage) document(row int32) []byte {
-	doc := []byte{'{'}
-	for k, c := range s.columns {
-		if s.vectors[k] == nil {
-			continue
-		}
-		if len(doc) > 1 {
-			doc = append(doc, ',')
-		}
-		doc = append(value.AppendJSON(doc, value.StringOf(c.Name)), ':')
-		doc = value.AppendJSON(doc, s.values[int(row)*len(s.columns)+k])
-	}
-	return append(doc, '}')
-}
-
 // shuffleStage is the stage after a rel.Shuffler. It decodes the rows of a sender.
 type shuffleStage struct {
 	*stage

@@ -43,7 +43,7 @@ func (s *topStep) run(sel []int32) []int32 {
 func (s *topStep) rejectsLate(i int32) bool {
 	end, mark := topn.ClosingTime(s.keys[0].Int[i], *s.top.Closes), s.t.watermark(s.out.to)
 	if mark.Closed(end) {
-		s.t.rejectLate(s.f.records[i], s.label, mark.Delay(end-1),
+		s.t.rejectLate(s.out.to, s.f.records[i], s.label, mark.Delay(end-1),
 			"the window that ended at "+plan.TimeText(end)+" had closed: watermark "+plan.TimeText(int64(mark)))
 	}
 	return mark.Closed(end)
