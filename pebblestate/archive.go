@@ -199,8 +199,8 @@ func (w *writer) putArchived(e *archive.Entry, earlierTags []string) error {
 	return w.set(archivedKey(e.Partition), appendArchived(nil, e))
 }
 
-// Restore leaves the archived positions in place. The current ones take precedence, as they do after any other write.
-func (s store) Restore(ctx context.Context, positions []txstate.SavedPosition) error {
+// SetCurrent leaves the archived positions in place. The current ones take precedence, as they do after any other write.
+func (s store) SetCurrent(ctx context.Context, positions []txstate.SavedPosition) error {
 	return s.write(ctx, func(w *writer) (func(), error) {
 		for i := range positions {
 			if err := w.set(positionKey(positions[i].Partition), appendPosition(nil, &positions[i])); err != nil {

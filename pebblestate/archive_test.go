@@ -80,7 +80,7 @@ func TestArchivedPositionsAreFoundByNameAndTag(t *testing.T) {
 	}
 
 	first.Next = 10
-	if err := (store{db}).Restore(t.Context(), []txstate.SavedPosition{first}); err != nil {
+	if err := (store{db}).SetCurrent(t.Context(), []txstate.SavedPosition{first}); err != nil {
 		t.Fatal(err)
 	}
 	wantPositions(t, db, []txstate.SavedPosition{first, other}, []txstate.SavedPosition{first, second, other})

@@ -26,6 +26,7 @@ type Commit struct {
 	Schemas   []state.Schema          // the schemas of states that are new, or whose schema changes
 	Statics   []StaticTable           // contents that this batch is the first to use
 	Input     []Input                 // the kept input that the batch has read
+	Outbox    []OutboxPart            // the parts of each paced sink's output that were not written ahead
 	// Keep also stores the sets with the ledger entry, for DB.Changes.
 	Keep bool
 
@@ -234,6 +235,9 @@ func (w *writer) putEntry(c *Commit) error {
 		if err := w.putInput(&c.Input[i]); err != nil {
 			return err
 		}
+	}
+	if err := w.putOutbox(c.Outbox); err != nil {
+		return err
 	}
 	switch {
 	case c.note != nil:

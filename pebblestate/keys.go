@@ -1,6 +1,7 @@
 package pebblestate
 
 import (
+	"bytes"
 	"encoding/binary"
 
 	"github.com/tridentd/tridentd/batch"
@@ -9,7 +10,7 @@ import (
 
 // The first byte of every key. README.md describes what follows.
 const (
-	kindInput     = 0x00 // see input.go
+	kindInput     = 0x00 // see input.go and outbox.go
 	kindMeta      = 0x01 // name
 	kindState     = 0x02 // state's name
 	kindPosition  = 0x03 // source, topic, partition
@@ -39,7 +40,15 @@ var (
 	keyPlacement = []byte{kindState}
 )
 
-func sinkNoteKey(sink string) []byte { return append([]byte{kindMeta}, "sink "+sink...) }
+func sinkNoteKey(sink string, kind NoteKind) []byte {
+	return append([]byte{kindMeta}, "sink "+sink+string(kind)...)
+}
+
+// splitSinkNoteKey splits what follows the common prefix in the key of a note. A name has no zero byte.
+func splitSinkNoteKey(rest []byte) (sink string, kind NoteKind) {
+	name, _, _ := bytes.Cut(rest, []byte{0})
+	return string(name), NoteKind(rest[len(name):])
+}
 
 func stateKey(name string) []byte { return append([]byte{kindState}, name...) }
 

@@ -50,12 +50,17 @@ type Form struct {
 	MinimalKey []string `json:"-"`
 	// Zone is the pipeline's time zone, if the destination may need times converted to another type.
 	Zone string `json:"zone,omitempty"`
-	// SQLTypes is the setting sql_types of a sink that writes Parquet.
+	// HasLocalKey says that the keys of the records have local times, which are written without a Z.
+	HasLocalKey bool `json:"local_key,omitempty"`
+	// SQLTypes is the effective setting sql_types of a sink that writes Parquet.
 	SQLTypes bool `json:"sql_types,omitempty"`
 	// Parquet has the settings that decide the type of a column in Parquet, such as time_unit, by name. It lacks those
 	// that affect no column.
 	Parquet map[string]string `json:"parquet,omitempty"`
-	// Dir is the directory of a sink that writes Parquet, without the options of a bucket's URL.
+	// ParquetColumns has the type of each column in Parquet, by name. Definitions of d9b0645f3 and earlier lack it.
+	ParquetColumns map[string]string `json:"parquet_columns,omitempty"`
+	// Dir is the directory of a sink that writes files, without the options of a bucket's URL. Definitions of d9b0645f3 and
+	// earlier have it only for Parquet.
 	Dir string `json:"dir,omitempty"`
 	// Outdated is set only in the definitions of earlier releases, and only package upgrade reads it.
 	Outdated bool `json:"outdated,omitempty"`

@@ -15,8 +15,15 @@ import (
 func jobHead(p *plan.Plan) []byte {
 	b := enc.AppendList([]byte{opJob}, p.Choices.Copies, enc.AppendString)
 	b = enc.AppendList(b, p.Choices.Separate, enc.AppendString)
+	b = enc.AppendList(b, p.Choices.KeptEmptyTexts, enc.AppendString)
 	b = enc.AppendList(b, p.Choices.Joins.Indexes, appendJoinIndex)
 	b = enc.AppendList(b, p.Choices.Joins.Private, enc.AppendString)
+	b = enc.AppendList(b, p.Choices.KeptDefaults, func(b []byte, k plan.KeptDefault) []byte {
+		return enc.AppendString(enc.AppendString(enc.AppendString(b, k.Sink), k.What), k.Fields)
+	})
+	b = enc.AppendList(b, p.Choices.PresumedColumns, func(b []byte, c plan.SourceColumn) []byte {
+		return enc.AppendString(enc.AppendString(b, c.Source), c.Column)
+	})
 	return enc.AppendList(b, p.Choices.QueryPlans, func(b []byte, q plan.QueryPlan) []byte {
 		for _, field := range []string{q.Name, q.Query, string(q.Plan), q.Current} {
 			b = enc.AppendString(b, field)
@@ -28,9 +35,16 @@ func jobHead(p *plan.Plan) []byte {
 // readChoices reads what follows the first byte of jobHead.
 func readChoices(in *enc.Reader) plan.Choices {
 	return plan.Choices{
-		Copies:   enc.ReadList(in, (*enc.Reader).String),
-		Separate: enc.ReadList(in, (*enc.Reader).String),
-		Joins:    plan.JoinLayout{Indexes: enc.ReadList(in, readJoinIndex), Private: enc.ReadList(in, (*enc.Reader).String)},
+		Copies:         enc.ReadList(in, (*enc.Reader).String),
+		Separate:       enc.ReadList(in, (*enc.Reader).String),
+		KeptEmptyTexts: enc.ReadList(in, (*enc.Reader).String),
+		Joins:          plan.JoinLayout{Indexes: enc.ReadList(in, readJoinIndex), Private: enc.ReadList(in, (*enc.Reader).String)},
+		KeptDefaults: enc.ReadList(in, func(in *enc.Reader) plan.KeptDefault {
+			return plan.KeptDefault{Sink: in.String(), What: in.String(), Fields: in.String()}
+		}),
+		PresumedColumns: enc.ReadList(in, func(in *enc.Reader) plan.SourceColumn {
+			return plan.SourceColumn{Source: in.String(), Column: in.String()}
+		}),
 		QueryPlans: enc.ReadList(in, func(in *enc.Reader) plan.QueryPlan {
 			return plan.QueryPlan{Name: in.String(), Query: in.String(), Plan: []byte(in.String()), Current: in.String()}
 		}),

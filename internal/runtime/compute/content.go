@@ -7,6 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/timefmt"
 	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/pebblestate"
@@ -44,32 +45,41 @@ func PartsOf(t *pebblestate.StaticTable) []plan.StaticPart {
 	return parts
 }
 
+// blankFiles is the emitter of package file.
+type blankFiles interface{ IsBlank(batch.Partition) bool }
+
 // ReadStatic reads what a static table holds now. admit sees all records before they are kept, and may refuse them.
-func ReadStatic(ctx context.Context, s *plan.Static, env plan.Env, admit func([]batch.Record) error) (t pebblestate.StaticTable, err error) {
+// blank names the files that have no bytes.
+func ReadStatic(
+	ctx context.Context, s *plan.Static, env plan.Env, admit func([]batch.Record) error,
+) (t pebblestate.StaticTable, blank []string, err error) {
 	em, err := s.Open(env)
 	if err != nil {
-		return t, err
+		return t, nil, err
 	}
 	defer func() { err = errors.Join(err, em.Close(ctx)) }()
 	starts, err := em.Open(ctx, nil, true)
 	if err != nil {
-		return t, err
+		return t, nil, err
 	}
 	_, isFile := em.(emitter.Locator)
 	if isFile && len(starts) == 0 {
-		return t, batch.NewError(batch.Permanent, batch.CodeFileMissing, "open", errors.New("no file matches, so lookups would find no rows"),
-			"correct the pattern, or start once the file is there; for an empty table, provide a file without rows")
+		return t, nil, batch.NewError(batch.Permanent, batch.CodeFileMissing, "open", errors.New("no file matches, so lookups would find no rows"),
+			"correct the pattern, or start once the file is there; for an empty table, provide a header or an empty line")
 	}
 	em.Admit(starts)
 	ends, err := em.Ends(ctx)
 	if err != nil {
-		return t, err
+		return t, nil, err
 	}
 	slices.SortFunc(starts, func(a, b batch.Position) int { return a.Compare(b.Partition) })
 	t.Name = s.Name
 	d := digest(seedInput)
 	for _, p := range starts {
 		part := pebblestate.StaticPart{Partition: p.Partition}
+		if files, ok := em.(blankFiles); ok && ends[p.Partition] == 0 && files.IsBlank(p.Partition) {
+			blank = append(blank, p.Topic)
+		}
 		in := newInput()
 		if end := ends[p.Partition]; end > p.Next {
 			r := batch.Range{Partition: p.Partition, Start: p.Next, End: end, Identity: p.Identity, LeaderEpoch: p.LeaderEpoch}
@@ -85,12 +95,12 @@ func ReadStatic(ctx context.Context, s *plan.Static, env plan.Env, admit func([]
 				return nil
 			})
 			if err != nil {
-				return t, err
+				return t, nil, err
 			}
 		}
 		got := in.result()
 		d = d.text(p.Topic).word(uint64(p.Number)).word(uint64(got.Records)).word(got.Digest)
-		for _, f := range part.Fields {
+		for _, f := range timefmt.WithoutLocalMarks(part.Fields) {
 			d = d.text(f)
 		}
 		if isFile && len(part.Records) > 0 && hive.ColumnsOf(p.Topic) != nil {
@@ -101,7 +111,7 @@ func ReadStatic(ctx context.Context, s *plan.Static, env plan.Env, admit func([]
 		t.Parts = append(t.Parts, part)
 	}
 	t.Digest = d.sum()
-	return t, nil
+	return t, blank, nil
 }
 
 func cloneRecord(r *batch.Record) batch.Record {

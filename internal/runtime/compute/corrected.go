@@ -9,7 +9,10 @@ import "slices"
 
 // Copy returns a record with the same content.
 func (r *Record) Copy() *Record {
-	return &Record{Entry: r.Clone(), Foreign: r.Foreign, Earlier: r.Earlier, Incomparable: r.Incomparable, DeliveredTo: r.DeliveredTo}
+	return &Record{
+		Entry: r.Clone(), Foreign: r.Foreign, Earlier: r.Earlier, Incomparable: r.Incomparable,
+		HasUnorderedColumns: r.HasUnorderedColumns, DeliveredTo: r.DeliveredTo,
+	}
 }
 
 // IsCorrected reports whether the batch keeps the sink chains that an earlier release has recorded.

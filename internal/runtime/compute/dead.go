@@ -20,6 +20,9 @@ import (
 
 // IsDeadLetter reports whether a row that was rejected under a task's policy becomes a dead letter.
 func (p *Program) IsDeadLetter(r *plan.Rejected, policy plan.OnBad) bool {
+	if r.Kind == plan.RejectLate && p.plan.IsFill {
+		return false
+	}
 	return p.plan.StepPolicies.Of(r.Kind, r.Step, plan.PolicyOf(r, policy)) == plan.DeadLetter
 }
 

@@ -27,6 +27,7 @@ type Job struct {
 	Contents   []*TableVersion    // the table versions that this batch is the first to use
 	Answers    *calls.Batch       // nil without calls, and on the slots of a cluster
 	Peeks      *PeekLog           // nil if peeks are not shown
+	IsReplayed bool               // it is part of a replay or a fill
 	Amending   bool               // Record has refusals that are not durable yet
 	Runner     Runner             // runs its tasks; nil for this process
 	Space      *spill.Space       // takes what does not fit in memory; nil without a limit
@@ -44,6 +45,8 @@ type Record struct {
 	Earlier bool
 	// Incomparable is set if the digests of states and sinks follow other formulas than today's. See Job.Adopts.
 	Incomparable bool
+	// HasUnorderedColumns is set if the batch was planned by a release that read files with different columns concurrently.
+	HasUnorderedColumns bool
 	// DeliveredTo names the sinks that had received the batch when this run began.
 	DeliveredTo []string
 

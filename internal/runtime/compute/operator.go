@@ -79,9 +79,9 @@ func newKeyWorker(w *shardWorker, process *plan.Process) *keyWorker {
 			task.Rejected = append(task.Rejected, r)
 			k.deferError(task.CheckRejected())
 		},
-		Warn:           task.Warn,
-		NotePartlyLate: task.NotePartlyLate,
-		Speller:        w.stages.plan.Speller(),
+		Warn:            task.Warn,
+		NoteLateVersion: task.NoteLateVersion,
+		Speller:         w.stages.plan.Speller(),
 	}
 	if pairs, ok := w.stage.(plan.PairTask); ok {
 		k.lasting.Pairs.Emit = func(left, right []byte, time int64) error {

@@ -234,7 +234,25 @@ func (s *Stages) beginSourceTask(w *sourceWorker, from *pools, j *Job, r batch.R
 		tc.PartitionColumns = hive.ColumnsOf(r.Topic)
 	}
 	tc.Time = src.Time
+	if check, ok := w.task.(columnCheck); ok {
+		check.SetUnordered(j.Record != nil && j.Record.HasUnorderedColumns)
+		check.SetPresumed(s.presumedColumns(j))
+	}
 	return tc
+}
+
+// columnCheck is a source task that stops at a file which has lost a column. See package filecolumns.
+type columnCheck interface {
+	SetUnordered(bool)
+	SetPresumed([]plan.SourceColumn)
+}
+
+// presumedColumns returns the presumed columns, or none for a replay, which reads the earlier files itself.
+func (s *Stages) presumedColumns(j *Job) []plan.SourceColumn {
+	if j.IsReplayed {
+		return nil
+	}
+	return s.plan.Choices.PresumedColumns
 }
 
 // PanicError is a recovered panic of a task.

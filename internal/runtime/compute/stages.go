@@ -155,8 +155,11 @@ func (s *Stages) beginTask(f *taskFrame, j *Job, before *watermark.Times, shard 
 	*tc = plan.TaskContext{
 		Batch: j.Batch, Shard: shard, OnBad: s.OnBad, StepPolicies: s.plan.StepPolicies,
 		Watermarks: before.Marks, Statics: j.Tables, Speller: s.plan.Speller(),
-		Skipped: j.Skipped, Uncombined: j.Uncombined,
+		Skipped: j.Skipped, Uncombined: j.Uncombined, KeptDefaults: s.plan.Choices.KeptDefaults,
 		EventTime: txstate.NoTime, Persist: tc.Persist, Sinks: tc.Sinks, Space: j.Space,
+	}
+	if s.plan.IsFill {
+		tc.Fill = s.plan
 	}
 	tc.Cutoffs = s.cutoffsIn(before)
 	tc.Refused = s.refusedIn(j, tc)
@@ -173,7 +176,7 @@ func (f *taskFrame) finish(p batch.Partition) Task {
 	tc := &f.context
 	out := &exchange.TaskOutput{
 		Partition: p, Rows: tc.Rows, EventTime: tc.EventTime, ShowsTime: tc.ShowsTime, Filtered: tc.Filtered,
-		Warnings: tc.Warnings, PartlyLate: tc.PartlyLate,
+		Warnings: tc.Warnings, LateVersions: tc.LateVersions,
 	}
 	if f.outbox != nil {
 		out.Deltas = f.outbox.Finish()

@@ -25,13 +25,11 @@ func (c *Targets) passCutLog(t *target, j *compute.Job) {
 	if !ok {
 		return
 	}
-	// The name differs from that of a sinkport.Noter's note, because an edit can change the kind of a sink.
-	name := t.name + "\x00cuts"
-	cutter.UseLog(cutLog{db: c.cfg.DB(), name: name, earlier: j.Txid == c.recovered && j.IsCorrected()})
+	cutter.UseLog(cutLog{db: c.cfg.DB(), name: t.name, earlier: j.Txid == c.recovered && j.IsCorrected()})
 }
 
 func (l cutLog) Load() ([]byte, error) {
-	note, err := pebblestate.SinkNote(l.db, l.name)
+	note, err := pebblestate.SinkNote(l.db, l.name, pebblestate.CutsNote)
 	if err != nil {
 		return nil, storeError{err}
 	}
@@ -39,7 +37,7 @@ func (l cutLog) Load() ([]byte, error) {
 }
 
 func (l cutLog) Save(ctx context.Context, note []byte) error {
-	if err := pebblestate.SetSinkNote(ctx, l.db, l.name, note); err != nil {
+	if err := pebblestate.SetSinkNote(ctx, l.db, l.name, pebblestate.CutsNote, note); err != nil {
 		return storeError{err}
 	}
 	return nil

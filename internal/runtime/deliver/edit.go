@@ -17,6 +17,7 @@ import (
 	"github.com/tridentd/tridentd/internal/op/upsert"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/outbox"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -26,6 +27,7 @@ type Edit struct {
 	Plan    *plan.Plan
 	Sink    *plan.Sink
 	Given   compute.Given
+	Marks   outbox.Marks     // they end with Given
 	History plan.SinkHistory // as it is after the change
 	Columns []sinkport.Column
 	// Reconnects says that only its settings change, which include its address.
@@ -146,8 +148,9 @@ func firstError(findings []doctor.Finding) error {
 
 func (e *Edit) checkProgress(p sink.Progress) error {
 	t := target{name: e.Sink.Name}
-	t.inherit(e.Given, e.History)
+	t.inherit(e.Marks.Oldest(), e.History)
 	t.found(p)
+	expected := e.Marks.Expected(t.progress)
 	advice := phrase.Of("check its address, or stop the pipeline and %s", cmdline.ResetSink(t.name).Run())
 	if t.name != plan.DeadLettersSink {
 		advice = phrase.Of("%s; or give the sink another name, so that it counts as a new one", advice)
@@ -158,9 +161,9 @@ func (e *Edit) checkProgress(p sink.Progress) error {
 	switch {
 	case e.Sink.AtLeastOnce, isDivided(t.progress): // see CheckSettled
 		return nil
-	case t.progress.Txid < e.Given.Txid:
-		return refuse(batch.CodeSinkBehind, "its destination lacks what it has written up to txid %d", e.Given.Txid)
-	case e.Head != nil && t.agrees(e.Given, e.Head, 0) != nil:
+	case t.progress.Txid < expected.Txid:
+		return refuse(batch.CodeSinkBehind, "its destination lacks what it has written up to txid %d", expected.Txid)
+	case e.Head != nil && t.agrees(expected, e.Head, 0) != nil:
 		return refuse(batch.CodeSinkDiffers, "its destination has txid %d from another run of the pipeline", p.Txid)
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 	"github.com/tridentd/tridentd/internal/change/definition"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/outbox"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/txstate"
@@ -21,6 +22,7 @@ type Expected struct {
 	plan       *plan.Plan
 	snap       txstate.Snapshot
 	given      []compute.Given // indexed like Plan.Sinks
+	marks      []outbox.Marks  // likewise
 	histories  map[string]plan.SinkHistory
 	generation uint64
 }
@@ -29,6 +31,9 @@ type Expected struct {
 func LoadExpected(ctx context.Context, p *plan.Plan, db *pebblestate.DB) (_ *Expected, err error) {
 	e := &Expected{plan: p, generation: generationOf(db)}
 	if e.given, err = compute.LoadGiven(ctx, p, db); err != nil {
+		return nil, err
+	}
+	if e.marks, err = outbox.MarksOfSinks(ctx, db, p, e.given); err != nil {
 		return nil, err
 	}
 	if e.snap, err = db.Store().Load(ctx); err != nil {
@@ -48,12 +53,12 @@ func (e *Expected) Ask(ctx context.Context, i int, log hclog.Logger) Asked {
 	}
 	t := target{Sink: opened, name: s.Name, divisible: s.Division != nil}
 	t.recall(e.given[i], e.snap.Epoch)
-	t.inherit(e.given[i], e.histories[s.Name])
+	t.inherit(e.marks[i].Oldest(), e.histories[s.Name])
 	a := Asked{Sink: s.Name}
 	err = inspect(ctx, opened, func(p sink.Progress) error {
 		a.Progress = p
 		t.found(p)
-		return t.agrees(e.given[i], &e.snap, e.generation)
+		return t.agrees(e.marks[i].Expected(t.progress), &e.snap, e.generation)
 	})
 	if err != nil {
 		a.Err = sinkError(s.Name, err)
@@ -73,7 +78,7 @@ func (e *Expected) isRecorded(name string, p sink.Progress) bool {
 // EffectOfReset says what the plan's sink i gets, repeats or misses if it is reset. a is the result of Ask.
 func (e *Expected) EffectOfReset(i int, a Asked) string {
 	held := a.Progress.Txid
-	sent := e.given[i].Txid
+	sent := e.marks[i].Oldest().Txid // a reset delivers the later output, which waits in the store
 	switch {
 	case e.plan.SinkTraits[a.Sink].Rows != "" && deletesExpired(e.plan, a.Sink):
 		return "gets all its current rows again; if others are deleted, " + expiredAreDeleted
@@ -84,6 +89,8 @@ func (e *Expected) EffectOfReset(i int, a Asked) string {
 	case isDivided(a.Progress):
 		return fmt.Sprintf("misses any output up to txid %d that the slots of the cluster have not delivered, and repeats "+
 			"any that it has after txid %d", held, e.snap.Txid)
+	case held > e.snap.Txid && sent < e.given[i].Txid:
+		return fmt.Sprintf("repeats its output after txid %d, up to txid %d, from the store and from input that is read again", sent, held)
 	case held > e.snap.Txid && !e.isRecorded(a.Sink, a.Progress):
 		return fmt.Sprintf("repeats its output after txid %d, up to txid %d, when that input is read again", e.snap.Txid, held)
 	case a.Err == nil:

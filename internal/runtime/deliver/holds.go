@@ -41,10 +41,13 @@ const lockWait = 1500 * time.Millisecond
 
 // limitLockWaits applies lockWait to a sink, if the run can hold it.
 func (c *Targets) limitLockWaits(t *target) {
-	if limiter, ok := sinkport.As[sinkport.LockLimiter](t.Sink); ok && c.cfg.HoldsBroken && hasState(c.cfg.Plan, t.name) {
+	if limiter, ok := sinkport.As[sinkport.LockLimiter](t.Sink); ok && c.canHold(t) {
 		limiter.LimitLockWaits(lockWait)
 	}
 }
+
+// canHold reports whether the run holds a sink, and continues, if its destination needs repair.
+func (c *Targets) canHold(t *target) bool { return c.cfg.HoldsBroken && hasState(c.cfg.Plan, t.name) }
 
 // FollowsSchema reports whether a pipeline has follow_schema, under which a fault of a destination holds its sink.
 func FollowsSchema(p *plan.Plan) bool {
@@ -113,7 +116,7 @@ func (c *Targets) checkResumed(ctx context.Context, head compute.Head, res *comp
 	for i, t := range c.sinks {
 		// Another sink may have a recovered batch, whose failure would then stop the run.
 		postponed := res.Job.Txid == c.recovered && res.Outputs[i] == nil
-		if !t.unchecked || postponed || slices.Contains(held, t.name) {
+		if !t.unchecked || t.releaser != nil || postponed || slices.Contains(held, t.name) {
 			continue
 		}
 		if err := c.checkDestination(ctx, t, head.Given[i]); err != nil {

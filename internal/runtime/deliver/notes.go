@@ -16,17 +16,25 @@ func (t *target) hasOutput(g compute.Given, h plan.SinkHistory) bool {
 	return last > 0 && last >= h.MovedAt
 }
 
-// restoreNote gives a sink the note that it has left in the store. See sinkport.Noter for hasOutput.
-func (c *Targets) restoreNote(t *target, hasOutput bool) error {
+// restoreNote gives a sink the notes that it and others have left in the store. See sinkport.Noter for hasOutput.
+func (c *Targets) restoreNote(ctx context.Context, t *target, hasOutput bool) error {
 	noter, ok := sinkport.As[sinkport.Noter](t.Sink)
 	if !ok {
 		return nil
 	}
-	note, err := pebblestate.SinkNote(c.cfg.DB(), t.name)
-	if err != nil || note == nil {
+	notes, err := pebblestate.DestinationNotes(ctx, c.cfg.DB())
+	if err != nil {
 		return err
 	}
-	if err := noter.RestoreNote(note, hasOutput); err != nil {
+	for _, note := range notes { // order: the sink combines them
+		if err := noter.ConsultNote(note); err != nil {
+			return t.blame(err)
+		}
+	}
+	if notes[t.name] == nil {
+		return nil
+	}
+	if err := noter.RestoreNote(notes[t.name], hasOutput); err != nil {
 		return t.blame(err)
 	}
 	return nil
@@ -39,7 +47,9 @@ func (c *Targets) saveNotes(ctx context.Context) error {
 		if !ok {
 			continue
 		}
-		save := func(note []byte) error { return pebblestate.SetSinkNote(ctx, c.cfg.DB(), t.name, note) }
+		save := func(note []byte) error {
+			return pebblestate.SetSinkNote(ctx, c.cfg.DB(), t.name, pebblestate.DestinationNote, note)
+		}
 		if err := noter.SaveNote(save); err != nil {
 			return err
 		}

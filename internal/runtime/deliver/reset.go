@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/outbox"
 	"github.com/tridentd/tridentd/sink"
 )
 
@@ -69,6 +70,7 @@ type resetter struct {
 type sinkReset struct {
 	delivery
 	of      *plan.Sink
+	marks   outbox.Marks
 	upserts bool
 	// replacer is set if the rows replace all those of a table or a hash.
 	replacer sinkport.Replacer
@@ -88,7 +90,7 @@ func (r *resetter) claim(ctx context.Context) error {
 		if !slices.Contains(r.Sinks, t.name) {
 			continue
 		}
-		if err := r.restoreNote(t, false); err != nil {
+		if err := r.restoreNote(ctx, t, false); err != nil {
 			return err
 		}
 		if err := t.claim(ctx, r.epoch); err != nil {
@@ -105,9 +107,16 @@ func (r *resetter) claim(ctx context.Context) error {
 
 func (r *resetter) resetOf(ctx context.Context, i int) (_ *sinkReset, err error) {
 	t := r.sinks[i]
+	waiting, err := outbox.Summarize(ctx, r.store(), t.name)
+	if err != nil {
+		return nil, err
+	}
+	if err := waiting.CheckLayout(r.paceOf(i).Layout); err != nil {
+		return nil, err
+	}
 	given := r.expected.given[i]
 	out := &sink.Output{Txid: given.Txid, Epoch: r.epoch, Chain: given.Chain, Time: r.Time}
-	s := &sinkReset{delivery: delivery{target: t, out: out}, of: r.cfg.Plan.Sinks[i]}
+	s := &sinkReset{delivery: delivery{target: t, out: out}, of: r.cfg.Plan.Sinks[i], marks: r.expected.marks[i]}
 	s.upserts = r.cfg.Plan.SinkTraits[t.name].Rows != ""
 	switch {
 	case t.repeats(): // its destination must not take the rows for a repetition of the last batch
@@ -222,7 +231,10 @@ func (r *resetter) shareRows(ctx context.Context, s sink.Sink, other *target) (b
 func (r *resetter) write(ctx context.Context) error {
 	var together []delivery
 	for _, s := range r.resets {
-		err := r.forget(ctx, s)
+		err := r.deliverWaiting(ctx, s)
+		if err == nil {
+			err = r.forget(ctx, s)
+		}
 		switch {
 		case err != nil:
 		case s.replacer != nil:
@@ -238,6 +250,39 @@ func (r *resetter) write(ctx context.Context) error {
 		}
 	}
 	return r.rewrite(ctx, together...)
+}
+
+// waitingRoom is the memory in which a reset delivers the rows of an outbox.
+const waitingRoom = 16 << 20
+
+// unfinished returns a chain that no run accepts, for a destination that a reset has yet to finish.
+func unfinished(chain uint64) uint64 { return chain + 1 }
+
+// deliverWaiting empties the outbox of a sink. It delivers all rows, except those that the destination is known to have.
+func (r *resetter) deliverWaiting(ctx context.Context, s *sinkReset) error {
+	box := outbox.Open(s.name, r.cfg.DB)
+	has := s.marks.Expected(s.progress)
+	if s.progress.Txid != has.Txid || s.progress.Chain != has.Chain && s.progress.Chain != unfinished(has.Chain) {
+		has = s.marks.Oldest()
+	}
+	// This comes first, because Forget erases the evidence of which rows the destination has.
+	if err := box.Trim(ctx, has.Txid); err != nil {
+		return err
+	}
+	waiting, err := box.Waiting(ctx)
+	if err != nil || waiting.IsEmpty() {
+		return err
+	}
+	if err := s.Forget(ctx); err != nil {
+		return err
+	}
+	out := box.Output(ctx, waiting)
+	out.Chain = unfinished(out.Chain)
+	out.Stream.Room = waitingRoom
+	if err := s.release(ctx, out, r.epoch); err != nil {
+		return err
+	}
+	return box.Trim(ctx, out.Txid)
 }
 
 // forget clears the progress of a sink, and that of the slots which deliver it.

@@ -11,10 +11,13 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/remedy"
 	"github.com/tridentd/tridentd/internal/base/sorting"
+	"github.com/tridentd/tridentd/internal/base/spill"
 	"github.com/tridentd/tridentd/internal/change/definition"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/outbox"
+	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -42,6 +45,9 @@ type target struct {
 	// output since it moved.
 	inherited compute.Given
 	siblings  []*target // see siblings.go
+	// releaser is set if the output waits in the store. It then makes all calls of the sink apart from Close, and progress
+	// remains what the destination had at the start of the run.
+	releaser *releaser
 }
 
 // inherit lets a destination that a migration has just given to the sink continue from the sink's output so far.
@@ -78,6 +84,9 @@ func (c *Targets) openSinks(ctx context.Context) (batch.Epoch, error) {
 				errors.New("it is at least once, but its target does not declare that"), "give the target a method AtLeastOnce() bool that returns true"))
 		}
 		c.allowSkipping(t)
+		if spiller, ok := sinkport.As[sinkport.Spiller](out); ok {
+			spiller.SpillTo(c.newSpillFile)
+		}
 		p, err := out.Progress(ctx)
 		if err != nil {
 			return 0, sinkError(s.Name, err)
@@ -86,6 +95,15 @@ func (c *Targets) openSinks(ctx context.Context) (batch.Epoch, error) {
 		highest = max(highest, p.Epoch)
 	}
 	return highest, nil
+}
+
+// newSpillFile creates a temporary file for a sink, which may use it concurrently with batches.
+func (c *Targets) newSpillFile() (spill.File, error) {
+	file, err := pebblestate.NewFillFile(c.cfg.DB())
+	if err != nil {
+		return nil, err
+	}
+	return file, nil
 }
 
 // ordered is a sink whose destination can have constraints that involve the destinations of other sinks.
@@ -121,47 +139,62 @@ func (c *Targets) claimSinks(ctx context.Context, head compute.Head, snap *txsta
 		return err
 	}
 	for i, t := range c.sinks {
-		t.inherit(head.Given[i], stored.SinkHistories[t.name])
-		if stored.SinkHistories[t.name].Rekey(t.Sink, head.Given[i].Txid) {
-			c.rekeys = true
-		}
-		t.recall(head.Given[i], c.epoch)
-		if err := c.restoreNote(t, t.hasOutput(head.Given[i], stored.SinkHistories[t.name])); err != nil {
-			return err
-		}
-		// checkResumed reports the faults of such a sink in the first batch, which then holds back the sink's output.
-		canWait := c.cfg.HoldsBroken && hasState(c.cfg.Plan, t.name) && head.Txid > 0 && t.progress.Epoch > 0
-		if canWait { // any other sink needs this claim, however long it takes
-			c.limitLockWaits(t)
-		}
-		if err := t.claim(ctx, c.epoch); err != nil {
-			if !canWait || !isUnwritable(err) {
-				return err
-			}
-			c.cfg.Logger.Warn("starting without a sink whose destination needs repair or is locked",
-				"sink", t.name, "error", err)
-			t.found(t.progress)
-		}
-		c.limitLockWaits(t)
-		if canWait && t.progress.Txid == 0 {
-			continue
-		}
-		if c.startsOver(snap) && t.progress.Txid != 0 {
-			c.cfg.Logger.Warn("starting over: the sink's target holds output of another run of the pipeline, which is left unchanged", "sink", t.name, "txid", uint64(t.progress.Txid))
-			t.claimed = false
-			if err := t.Forget(ctx); err != nil {
-				return t.blame(err)
-			}
-			t.claimed, t.progress = true, sink.Progress{Epoch: c.epoch}
-		}
-		if c.cfg.Abandons && t.hasLostBatches(head.Given[i]) {
-			continue
-		}
-		if err := t.agrees(head.Given[i], snap, generationOf(c.store())); err != nil {
+		if err := c.claimSink(ctx, t, head.Given[i], stored.SinkHistories[t.name], snap); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// claimSink is claimSinks for one sink, for which the store has committed the output given.
+func (c *Targets) claimSink(
+	ctx context.Context, t *target, given compute.Given, history plan.SinkHistory, snap *txstate.Snapshot,
+) error {
+	marks, err := outbox.MarksUpTo(ctx, c.store(), t.name, given)
+	if err != nil {
+		return err
+	}
+	t.inherit(marks.Oldest(), history)
+	if history.Rekey(t.Sink, given.Txid) {
+		c.rekeys = true
+	}
+	t.recall(given, c.epoch)
+	if err := c.restoreNote(ctx, t, t.hasOutput(given, history)); err != nil {
+		return err
+	}
+	if expecter, ok := sinkport.As[sinkport.Expecter](t.Sink); ok && t.hasOutput(marks.Oldest(), history) {
+		expecter.ExpectDestination()
+	}
+	// checkResumed reports the faults of such a sink in the first batch, which then holds back the sink's output.
+	canWait := c.canHold(t) && snap.Txid > 0 && t.progress.Epoch > 0
+	if canWait { // any other sink needs this claim, however long it takes
+		c.limitLockWaits(t)
+	}
+	if err := t.claim(ctx, c.epoch); err != nil {
+		if !canWait || !isUnwritable(err) {
+			return err
+		}
+		c.cfg.Logger.Warn("starting without a sink whose destination needs repair or is locked",
+			"sink", t.name, "error", err)
+		t.found(t.progress)
+	}
+	c.limitLockWaits(t)
+	if canWait && t.progress.Txid == 0 {
+		return nil
+	}
+	if c.startsOver(snap) && t.progress.Txid != 0 {
+		c.cfg.Logger.Warn("starting over: the sink's target holds output of another run of the pipeline, which is left unchanged", "sink", t.name, "txid", uint64(t.progress.Txid))
+		t.claimed = false
+		if err := t.Forget(ctx); err != nil {
+			return t.blame(err)
+		}
+		t.claimed, t.progress = true, sink.Progress{Epoch: c.epoch}
+	}
+	expected := marks.Expected(t.progress)
+	if c.cfg.Abandons && t.hasLostBatches(expected) {
+		return nil
+	}
+	return t.agrees(expected, snap, generationOf(c.store()))
 }
 
 // hasLostBatches reports whether the destination has gone back to an earlier batch, as after a failover of its server.
@@ -206,7 +239,8 @@ func aheadRemedy(name string) phrase.Phrase {
 }
 
 func behindRemedy(name string) phrase.Phrase {
-	return phrase.Of("if the target was emptied or replaced, or its progress has expired, %s; to write all output again, %s",
+	return phrase.Of("if the target was moved or renamed, restore it; if it was emptied or replaced, or its progress has expired, %s; "+
+		"to write all output again, %s",
 		resetRemedy(name), remedy.StartOver)
 }
 
@@ -277,7 +311,7 @@ func (c *Targets) rank(d delivery) int {
 }
 
 // Deliver sends a recorded batch to all sinks and external states. It prepares all of them, then commits them one by
-// one, and skips those that already hold the batch. chain is the ledger's chain including the batch.
+// one, and skips paced sinks and those that already hold the batch. chain is the ledger's chain including the batch.
 // If a target refuses rows, it returns a *RefusedError.
 func (c *Targets) Deliver(ctx context.Context, head compute.Head, res *compute.Result, chain uint64) error {
 	c.delivering.Lock()
@@ -333,7 +367,7 @@ func (c *Targets) outputs(ctx context.Context, head compute.Head, res *compute.R
 		if err := t.checkPublished(res.Job.Txid, out); err != nil {
 			return nil, err
 		}
-		if out == nil {
+		if out == nil || t.releaser != nil {
 			continue
 		}
 		if err := t.loss(); errors.Is(err, sinkport.ErrRecreated) { // the progress has gone with the topic

@@ -1,6 +1,7 @@
 package deliver
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -45,6 +46,13 @@ func (s *Sizer) add(t *target, output func(*compute.Result) *sink.Output) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.loads = append(s.loads, load{name: t.name, output: output, batches: capacity.ForSink(t.Sink)})
+}
+
+// remove makes the size of batches independent of a target.
+func (s *Sizer) remove(name string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.loads = slices.DeleteFunc(s.loads, func(l load) bool { return l.name == name })
 }
 
 // Limit returns the most records that the next batch should have, or capacity.Unlimited.

@@ -24,6 +24,9 @@ type Options struct {
 	// Deliver opens the plan's sinks and external states and delivers each batch to them before it commits. Each batch
 	// must then be recorded and committed individually. Without Deliver, output is only digested.
 	Deliver bool
+	// RunsBatches distinguishes a run from a command that only examines or discards a recorded batch. Only a run
+	// delivers the output that waits for paced sinks.
+	RunsBatches bool
 	// Fresh lets a pipeline start over although a sink holds its output. It empties the tables of external states.
 	Fresh bool
 	// Abandons says that the run only abandons recorded batches and delivers nothing. It then tolerates a sink that has
@@ -58,6 +61,8 @@ type Config struct {
 	// HoldsBroken says that the run holds a sink whose destination needs repair or is locked, and so
 	// can start without it.
 	HoldsBroken bool
+	// Room is the memory for all releases of paced sinks together, or 0 for any amount.
+	Room int64
 	// Now is the clock by which deliveries are timed.
 	Now func() time.Time
 }
@@ -147,7 +152,10 @@ func (c *Targets) Claim(ctx context.Context, head compute.Head, snap *txstate.Sn
 	if err := c.locateOmitted(ctx); err != nil {
 		return err
 	}
-	return c.claimTables(ctx, head, snap, foreign)
+	if err := c.claimTables(ctx, head, snap, foreign); err != nil {
+		return err
+	}
+	return c.startReleasers(ctx)
 }
 
 // Amends reports whether an amendment can change what the sink with the given name receives.
@@ -176,6 +184,9 @@ func (c *Targets) Any() bool { return len(c.sinks)+len(c.outside) > 0 }
 func (c *Targets) Close(ctx context.Context) error {
 	var errs []error
 	for _, t := range c.sinks {
+		if t.releaser != nil {
+			t.releaser.Stop()
+		}
 		errs = append(errs, t.Close(ctx))
 	}
 	for _, t := range c.outside {

@@ -42,8 +42,8 @@ type TaskOutput struct {
 	Rows     plan.RowCounts
 	Keys     hotkey.Samples
 	Warnings []plan.Warning
-	// PartlyLate is as in plan.TaskContext.
-	PartlyLate []plan.Rejected
+	// LateVersions is as in plan.TaskContext.
+	LateVersions []plan.Rejected
 }
 
 // Stage identifies one stage of one attempt of a batch.

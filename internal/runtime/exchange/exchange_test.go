@@ -48,7 +48,7 @@ func sample(t testing.TB, task int) *exchange.TaskOutput {
 			})),
 			{Kind: plan.RejectBad},
 		},
-		PartlyLate: []plan.Rejected{{Kind: plan.RejectLate, Offset: 5, Step: "window", Cause: "closed", Delay: 2}},
+		LateVersions: []plan.Rejected{{Kind: plan.RejectLate, Offset: 5, Step: "window", Cause: "closed", Delay: 2}},
 	}
 }
 

@@ -52,7 +52,7 @@ func Append(b []byte, out *TaskOutput) []byte {
 	b = enc.AppendList(b, out.Sinks, func(b []byte, rs []sink.Record) []byte { return enc.AppendList(b, rs, plan.AppendRecord) })
 	b = enc.AppendList(b, out.Kept, appendKept)
 	b = enc.AppendList(b, out.Warnings, appendWarning)
-	b = enc.AppendList(b, out.PartlyLate, plan.AppendRejected)
+	b = enc.AppendList(b, out.LateVersions, plan.AppendRejected)
 	return enc.AppendList(b, out.Rejected, plan.AppendRejected)
 }
 
@@ -87,7 +87,7 @@ func Read(r *enc.Reader, shards int) *TaskOutput {
 	out.Sinks = enc.ReadList(r, func(r *enc.Reader) []sink.Record { return enc.ReadList(r, plan.ReadRecord) })
 	out.Kept = enc.ReadList(r, readKept)
 	out.Warnings = enc.ReadList(r, readWarning)
-	out.PartlyLate = enc.ReadList(r, plan.ReadRejected)
+	out.LateVersions = enc.ReadList(r, plan.ReadRejected)
 	out.Rejected = enc.ReadList(r, plan.ReadRejected)
 	return out
 }

@@ -93,7 +93,11 @@ func (p *planner) openSource(ctx context.Context, s *plan.Source, saved []txstat
 	var leftOut []string
 	own := p.ownOutputFor(s, saved)
 	own.NoteLeftOut = func(topic string) { leftOut = append(leftOut, topic) }
-	opening := archive.NewContext(ownoutput.NewContext(ctx, own), p.archiveLinkFor(s.ID))
+	link := p.archiveLinkFor(s.ID)
+	if link.Unread, err = savedUnread(s.ID, saved); err != nil {
+		return nil, errors.Join(err, em.Close(ctx))
+	}
+	opening := archive.NewContext(ownoutput.NewContext(ctx, own), link)
 	starts, err := em.Open(opening, mine, first)
 	if err == nil {
 		_, err = p.restoreReturned(ctx, s.ID, starts) // no batch is in flight yet

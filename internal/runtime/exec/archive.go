@@ -53,6 +53,8 @@ func (p *planner) archiveLinkFor(source string) archive.Link {
 	return archive.Link{
 		Reader: func() archive.Reader { return p.archive() },
 		Attach: func(s archive.Source) { p.shedding[source] = s },
+
+		SaveUnread: func(ctx context.Context, files []archive.Unread) error { return p.saveUnread(ctx, source, files) },
 	}
 }
 
@@ -179,7 +181,7 @@ func (p *planner) restoreReturned(ctx context.Context, source string, starts []b
 	if p.awaitsCommits() {
 		return true, nil
 	}
-	if err := p.archive().Restore(ctx, returned); err != nil {
+	if err := p.archive().SetCurrent(ctx, returned); err != nil {
 		return false, err
 	}
 	p.mu.Lock()

@@ -109,9 +109,14 @@ func (c *committer) commit(ctx context.Context, batches []pending) ([]*txstate.E
 		if invariant.Enabled {
 			invariant.Check(c.line.record(head.Txid+1) != nil, "txid %d is delivered before it is recorded", head.Txid+1)
 		}
+		var err error
+		if commits[0].Outbox, err = c.targets.Enqueue(ctx, head, batches[0].Result); err != nil {
+			return entries, err
+		}
 		if err := c.targets.Deliver(ctx, head, batches[0].Result, chain); err != nil {
 			return entries, err
 		}
+		defer c.targets.WakeReleasers()
 	}
 	c.retainForReaders(batches)
 	if err := c.store(ctx, batches, commits); err != nil {

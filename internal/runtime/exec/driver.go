@@ -67,9 +67,12 @@ type DriveOptions struct {
 	// AnyInput accepts the records that the ranges hold now, even if they differ from the recorded input. The entries
 	// then have no chain.
 	AnyInput bool
-	// ChecksPartlyLate treats a plan.TaskContext.PartlyLate as a new batch does. The ledger does not count such rows, so
+	// AcceptsLate lets rows be late under any settings. Without it, they fail a batch as they would in a run, unless its
+	// entry counts as many.
+	AcceptsLate bool
+	// ChecksLateVersions treats plan.TaskContext.LateVersions as a new batch does. The ledger does not count them, so
 	// without it they are taken for a loss that the recorded batch has had too.
-	ChecksPartlyLate bool
+	ChecksLateVersions bool
 	// Kept returns the stored write sets of a batch, as pebblestate.DB.Changes does. It is nil if no changes were kept.
 	Kept func(ctx context.Context, txid batch.Txid) ([]*state.WriteSet, bool, error)
 }
@@ -153,6 +156,7 @@ func (d *driver) begin(ctx context.Context, e *txstate.Entry, was uint64) error 
 	}
 	if e.Chain != 0 || d.o.AnyInput {
 		rec := &compute.Record{Entry: *e, Incomparable: !upgrade.HasComparableDigests(e.Semantics)}
+		rec.HasUnorderedColumns = upgrade.IgnoredColumnsOfFiles(e.Semantics) || len(e.Corrected) > 0
 		if d.o.AnyInput {
 			rec.Ranges = nil
 			rec.Refusals = nil
@@ -168,7 +172,9 @@ func (d *driver) begin(ctx context.Context, e *txstate.Entry, was uint64) error 
 	f := x.line.flight(b)
 	f.work = d.work
 	f.knownLate = e.Counts.Late
-	f.checksPartlyLate = d.o.ChecksPartlyLate
+	f.acceptsLate = d.o.AcceptsLate
+	f.checksLateVersions = d.o.ChecksLateVersions
+	f.job.IsReplayed = true
 	f.job.Skipped = e.Skipped
 	f.job.Lookups = compute.LookupsIn(e)
 	f.job.Uncombined = e.Uncombined

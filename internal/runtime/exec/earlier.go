@@ -24,6 +24,7 @@ var todaysRules = fmt.Sprintf("semantics-%d", txstate.CurrentSemantics)
 // adoptEarlier prepares the record of a batch that an earlier release has recorded.
 func adoptEarlier(r *compute.Record) {
 	r.Incomparable = !upgrade.HasComparableDigests(r.Semantics)
+	r.HasUnorderedColumns = upgrade.IgnoredColumnsOfFiles(r.Semantics)
 	// Once the batch has been accepted, the sinks that hold it may have the new output.
 	r.Earlier = !slices.Contains(r.Corrected, todaysRules)
 	if r.Earlier {

@@ -25,6 +25,7 @@ import (
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
 	"github.com/tridentd/tridentd/internal/runtime/lifecycle"
+	"github.com/tridentd/tridentd/internal/runtime/outbox"
 	"github.com/tridentd/tridentd/internal/runtime/runaway"
 	"github.com/tridentd/tridentd/internal/runtime/timing"
 	"github.com/tridentd/tridentd/internal/runtime/verify"
@@ -121,6 +122,7 @@ func New(cfg Config) *Executor {
 		Options: cfg.Delivery, Plan: cfg.Plan, Program: e.program, Logger: e.log,
 		DB:          e.db,
 		HoldsBroken: trialsOf(&cfg) == lifecycle.EveryBatch,
+		Room:        cfg.Limits.Spill.Ceiling / 2, // batches continue beside a release
 		Now:         cfg.Now,
 	})
 	e.sizer = all.Sizer()
@@ -398,6 +400,7 @@ func (x *Executor) Reopen(ctx context.Context) (batch.Txid, error) {
 	if err := x.restore(ctx, &snap); err != nil {
 		return 0, x.located(err, 0)
 	}
+	x.committer.targets.WakeReleasers()
 	return snap.Txid, nil
 }
 
@@ -470,6 +473,8 @@ type Given struct {
 	Sink    string
 	Txid    batch.Txid // the last batch with output for the sink; 0 if there was none
 	Records int64      // of all batches
+	// Waiting is the part that a paced sink has yet to get.
+	Waiting outbox.Status
 }
 
 // Given returns the totals of all sinks, by name.
@@ -477,9 +482,20 @@ func (x *Executor) Given() []Given {
 	head, _ := x.line.state()
 	var all []Given
 	for i, g := range head.Given {
-		all = append(all, Given{Sink: x.plan.Sinks[i].Name, Txid: g.Txid, Records: g.Records})
+		waiting := x.committer.targets.Waiting(i)
+		all = append(all, Given{Sink: x.plan.Sinks[i].Name, Txid: g.Txid, Records: g.Records, Waiting: waiting})
 	}
 	return all
+}
+
+// DeliverWaiting delivers the output that waits for the paced sinks that are selected by name.
+func (x *Executor) DeliverWaiting(ctx context.Context, selects func(sink string) bool) error {
+	return x.located(x.committer.targets.Release(ctx, selects), 0)
+}
+
+// FinishSinks delivers all output that waits, and completes the maintenance of the sinks' destinations.
+func (x *Executor) FinishSinks(ctx context.Context) error {
+	return x.located(x.committer.targets.Finish(ctx), 0)
 }
 
 // Watermarks returns the committed watermarks of the plan's sources, by name.

@@ -17,9 +17,9 @@ import (
 // If not, the row is a bad record, and stops its batch under the policy Stop.
 
 // lateRemedy returns the advice for a late row of a source with event time, or nil if the pipeline's settings accept
-// the loss of that row. before has the watermarks that the row was late for. isPartly says that the row is in a
-// task's PartlyLate.
-func (x *Executor) lateRemedy(f *flight, before *watermark.Times, src *plan.Source, row *plan.Rejected, isPartly bool) phrase.Phrase {
+// the loss of that row. before has the watermarks that the row was late for. isVersion says that the row is in a
+// task's LateVersions.
+func (x *Executor) lateRemedy(f *flight, before *watermark.Times, src *plan.Source, row *plan.Rejected, isVersion bool) phrase.Phrase {
 	isLateByIdleness := !src.Time.AcceptsIdleness() && row.Delay <= before.Followed(x.plan, x.program.SourceAt[src.ID])
 	if !src.Time.LatenessUnset {
 		if isLateByIdleness {
@@ -33,10 +33,8 @@ func (x *Executor) lateRemedy(f *flight, before *watermark.Times, src *plan.Sour
 		return phrase.Of("%s; also %s", remedy.SetIdle(src.ID), setLateness)
 	case f.fixed:
 		return setLateness
-	case isPartly && row.Remedy != "":
+	case isVersion:
 		return phrase.Of("%s; %s", setLateness, row.Remedy)
-	case isPartly:
-		return phrase.Of("%s; %s", setLateness, remedy.CountPartlyLate)
 	}
 	return phrase.Of("%s; %s", setLateness, remedy.CountLate)
 }
@@ -49,13 +47,16 @@ func wholeSeconds(d time.Duration) time.Duration {
 // checkLate fails a batch with a late row that is a bad record. It reports the row with the longest delay, so that the
 // remedy covers the others. Replays and fills may repeat a loss that the ledger already has.
 func (x *Executor) checkLate(f *flight, before *watermark.Times, res *compute.Result) error {
+	if f.acceptsLate {
+		return nil
+	}
 	var failure error
 	var longest time.Duration
-	check := func(task int, row *plan.Rejected, isPartly bool) {
+	check := func(task int, row *plan.Rejected, isVersion bool) {
 		if row.Delay <= longest {
 			return
 		}
-		if err := x.lateError(f, before, res, task, row, isPartly); err != nil {
+		if err := x.lateError(f, before, res, task, row, isVersion); err != nil {
 			failure = err
 			longest = row.Delay
 		}
@@ -66,8 +67,8 @@ func (x *Executor) checkLate(f *flight, before *watermark.Times, res *compute.Re
 				check(i, row, false)
 			}
 		}
-		if !f.fixed || f.checksPartlyLate {
-			for _, row := range res.Tasks[i].PartlyLate {
+		if !f.fixed || f.checksLateVersions {
+			for _, row := range res.Tasks[i].LateVersions {
 				check(i, &row, true)
 			}
 		}
@@ -77,7 +78,7 @@ func (x *Executor) checkLate(f *flight, before *watermark.Times, res *compute.Re
 
 // lateError returns the error for a late row of the given task, or nil if the row may be rejected.
 func (x *Executor) lateError(
-	f *flight, before *watermark.Times, res *compute.Result, task int, row *plan.Rejected, isPartly bool,
+	f *flight, before *watermark.Times, res *compute.Result, task int, row *plan.Rejected, isVersion bool,
 ) error {
 	origin := row.From
 	if task < len(res.Job.Ranges) {
@@ -87,7 +88,7 @@ func (x *Executor) lateError(
 		if src.OnBad != plan.Stop {
 			continue
 		}
-		advice := x.lateRemedy(f, before, src, row, isPartly)
+		advice := x.lateRemedy(f, before, src, row, isVersion)
 		if advice == nil {
 			continue
 		}

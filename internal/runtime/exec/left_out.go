@@ -17,7 +17,7 @@ const firstLeftOutMark = 1 << 30
 func withLeftOut(s *plan.Source, saved []txstate.SavedPosition) ownoutput.Set {
 	own := s.OwnOutput
 	for _, at := range saved {
-		if at.Source == s.ID && isMarker(at.Partition) && at.Number >= firstLeftOutMark && at.Number < firstLostMark {
+		if at.Source == s.ID && isMarker(at.Partition) && at.Number >= firstLeftOutMark && at.Number < unreadMark {
 			own.LeftOut = append(own.LeftOut, at.Identity)
 		}
 	}

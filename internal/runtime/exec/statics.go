@@ -41,9 +41,10 @@ func loadTables(ctx context.Context, e *env) (tables, error) {
 	reader := StaticReader{Logger: e.log, Ceiling: e.cfg.Limits.Spill.Ceiling}
 	for i, s := range e.plan.Statics {
 		var table pebblestate.StaticTable
+		var blank []string
 		var readErr error
 		if !e.cfg.replaying() { // first, because the stored copy of a table that is too large may not fit either
-			if table, readErr = reader.Read(ctx, s); batch.CodeOf(readErr) == batch.CodeBatchTooLarge {
+			if table, blank, readErr = reader.read(ctx, s); batch.CodeOf(readErr) == batch.CodeBatchTooLarge {
 				return t, fmt.Errorf("static table %s: %w", s.Name, readErr)
 			}
 		}
@@ -56,6 +57,9 @@ func loadTables(ctx context.Context, e *env) (tables, error) {
 		}
 		if e.cfg.replaying() {
 			continue
+		}
+		if readErr == nil && have {
+			readErr = checkBlank(&stored, blank)
 		}
 		c := t.inUse[i]
 		switch err := readErr; {

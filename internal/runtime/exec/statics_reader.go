@@ -2,6 +2,8 @@ package exec
 
 import (
 	"context"
+	"fmt"
+	"slices"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -42,5 +44,35 @@ func (sr *StaticReader) count(records []batch.Record) error {
 
 // Read reads what a static table holds now.
 func (sr *StaticReader) Read(ctx context.Context, s *plan.Static) (pebblestate.StaticTable, error) {
-	return compute.ReadStatic(ctx, s, plan.Env{Logger: sr.Logger.With("table", s.Name), Buffer: sr.Ceiling / 16}, sr.count)
+	table, _, err := sr.read(ctx, s)
+	return table, err
+}
+
+// read is Read, and also names the files that have no bytes. It refuses a table that has only such files, as a failed
+// export leaves them.
+func (sr *StaticReader) read(ctx context.Context, s *plan.Static) (_ pebblestate.StaticTable, blank []string, _ error) {
+	env := plan.Env{Logger: sr.Logger.With("table", s.Name), Buffer: sr.Ceiling / 16}
+	table, blank, err := compute.ReadStatic(ctx, s, env, sr.count)
+	if err == nil && len(blank) > 0 && len(blank) == len(table.Parts) {
+		err = blankError(blank[0])
+	}
+	return table, blank, err
+}
+
+// checkBlank refuses a file without bytes that has had rows. blank names all files without bytes, and stored is the
+// table's last version.
+func checkBlank(stored *pebblestate.StaticTable, blank []string) error {
+	for _, file := range blank {
+		hadRows := func(p pebblestate.StaticPart) bool { return p.Partition.Topic == file && len(p.Records) > 0 }
+		if slices.ContainsFunc(stored.Parts, hadRows) {
+			return blankError(file)
+		}
+	}
+	return nil
+}
+
+func blankError(file string) error {
+	return batch.NewError(batch.Permanent, batch.CodeFileDamaged, "open",
+		fmt.Errorf("%s has no bytes, so lookups would miss its rows", file),
+		"write the file again; if it is meant to have no rows, give it a header or an empty line")
 }

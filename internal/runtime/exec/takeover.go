@@ -61,6 +61,10 @@ func (x *Executor) takeOver(ctx context.Context) (txstate.Snapshot, error) {
 		r := x.line.record(txid)
 		return r != nil && r.Foreign != nil
 	})
+	isRealRun := x.cfg.Delivery.Deliver && !x.cfg.settles && !x.cfg.replaying()
+	if err == nil && isRealRun { // after the claim, which clears the progress of sinks that start over
+		err = upgrade.CheckDirectories(ctx, x.plan)
+	}
 	if r := x.line.record(snap.Txid + 1); r != nil {
 		r.DeliveredTo = c.targets.DeliveredTo(r.Txid)
 	}

@@ -65,7 +65,8 @@ type flight struct {
 
 	knownLate int64 // the number of late rows in its ledger entry, if it has been computed before
 
-	checksPartlyLate bool // see DriveOptions.ChecksPartlyLate
+	acceptsLate        bool // see DriveOptions.AcceptsLate
+	checksLateVersions bool // see DriveOptions.ChecksLateVersions
 
 	shrunkTo int64 // overflows.limit when the batch was planned
 }

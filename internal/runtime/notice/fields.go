@@ -36,6 +36,7 @@ type watch struct {
 	hidden  map[string]plan.HiddenField
 	bounded bool
 	anyCase bool
+	byWords bool // see plan.Fields.ByWords
 	inSQL   bool
 	missing func(header, columns []string) map[string]string // nil for JSON
 	schema  func(*batch.Record) []string                     // see plan.Fields.Header
@@ -69,6 +70,7 @@ func newWatch(subject string, f plan.Fields, bounded, inSQL bool, warn func(plan
 	w := &watch{subject: subject, hidden: map[string]plan.HiddenField{}, bounded: bounded, anyCase: f.AnyCase, inSQL: inSQL, warn: warn}
 	w.unseen = slices.Concat(f.JSON, f.Columns)
 	w.usual = usualFields(w.unseen, f.AnyCase)
+	w.byWords = f.ByWords
 	w.defaulted = f.Defaulted
 	w.missing = f.Missing
 	w.schema = f.Header
@@ -161,10 +163,14 @@ func (w *watch) readJSON(c *batch.Chunk) {
 			if w.first == nil {
 				w.first = bytes.Clone(doc)
 			}
+			written := doc
 			if w.anyCase {
 				doc = bytes.ToLower(doc)
 			}
 			w.unseen = slices.DeleteFunc(w.unseen, func(path string) bool {
+				if w.hasWords(written, path) {
+					return true
+				}
 				if w.anyCase {
 					path = strings.ToLower(path)
 				}
@@ -267,6 +273,27 @@ func has(doc []byte, path string) bool {
 	}
 	first, rest, nested := strings.Cut(path, ".")
 	return nested && all[first] != nil && has(all[first], rest)
+}
+
+// hasWords reports whether the decoder reads a field from a member of a document that has the same words.
+func (w *watch) hasWords(doc []byte, path string) bool {
+	if !w.byWords {
+		return false
+	}
+	words := names.Snake(path)
+	lastWord := words[strings.LastIndexAny(words, "._")+1:]
+	return mayHave(bytes.ToLower(doc), lastWord) && hasMatch(doc, path)
+}
+
+// hasMatch is like has, but finds the members with names.Match.
+func hasMatch(doc []byte, path string) bool {
+	all := members(doc)
+	find := func(field string) json.RawMessage {
+		name, _ := names.Match(field, slices.Sorted(maps.Keys(all)), nil) // several matches give no value
+		return all[name]
+	}
+	first, rest, nested := strings.Cut(path, ".")
+	return find(path) != nil || nested && hasMatch(find(first), rest)
 }
 
 // similar returns a path in the document that differs a little from one that it does not have.

@@ -164,12 +164,16 @@ func (w *watch) presenceOf(f *usualField, c *batch.Chunk, i int, parse bool) pre
 	if doc == nil {
 		return unknown
 	}
+	written := doc
 	path := f.path
 	if w.anyCase && (parse || !bytes.Contains(doc, f.quoted)) {
 		doc = bytes.ToLower(doc)
 		path = strings.ToLower(path)
 	}
 	if !parse && bytes.Contains(doc, f.quoted) || mayHave(doc, path) && has(doc, path) || hasNullParent(doc, path) {
+		return present
+	}
+	if w.hasWords(written, f.path) {
 		return present
 	}
 	return absent

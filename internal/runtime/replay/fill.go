@@ -51,8 +51,8 @@ func Fill(ctx context.Context, p *plan.Plan, o Options, how Filling) error {
 type Filler struct {
 	// Unpaced lists the sources whose watermarks may pass those of the store: see pace. Set it before the first round.
 	Unpaced []string
-	// AcceptsPartlyLate lets a row miss some of its sliding windows, and a table get a late version, under any settings.
-	AcceptsPartlyLate bool
+	// AcceptsLate lets a row be late, and a table get a late version, under any settings.
+	AcceptsLate bool
 
 	r    *run
 	how  Filling
@@ -131,7 +131,7 @@ func (f *Filler) Finish(ctx context.Context, db *pebblestate.DB, clocks map[stri
 
 func (f *Filler) rerun(ctx context.Context, db *pebblestate.DB, clocks map[string]int64, last batch.Txid) error {
 	f.r.clocks = clocks
-	f.r.checksPartlyLate = !f.AcceptsPartlyLate
+	f.r.stopsAtLate = !f.AcceptsLate
 	_, err := f.r.drive(ctx, db, f.done+1, last, last+1)
 	f.done = last
 	return err
@@ -308,7 +308,10 @@ func (r *run) translateEntry(e *txstate.Entry, name func(string) string) {
 	}
 	sorting.Stable(e.Joined, func(a, b batch.Position) int { return a.Compare(b.Partition) })
 	unread := r.unreadWatermarks(e, name)
-	e.Watermarks, e.Semantics = nil, txstate.CurrentSemantics // recomputed, with all corrections
+	e.Watermarks = nil // they are recomputed
+	if e.Reset {       // a batch keeps its version, which says how it was planned
+		e.Semantics = txstate.CurrentSemantics
+	}
 	e.Skipped = slices.DeleteFunc(e.Skipped, func(at txstate.Location) bool { return !has(name(at.Partition.Source)) })
 	for i := range e.Skipped {
 		e.Skipped[i].Partition.Source = name(e.Skipped[i].Partition.Source)

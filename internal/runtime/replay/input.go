@@ -33,7 +33,7 @@ type input struct {
 	// watermark in all synthetic batches.
 	unsorted []batch.HeldWatermark
 
-	// inOrder has the sources of files with plan.Source.OrderMatters.
+	// inOrder has the sources of files with plan.Source.OrderMatters, and those whose files must not lose a column.
 	inOrder map[string]bool
 
 	// remaining has the offsets of each held partition, in partition order.
@@ -177,7 +177,7 @@ func (in *input) holdWatermark(s *plan.Source, mayBeUnsorted bool) {
 // hold notes that a partition still exists, and schedules its records from before the ledger. most is as for add.
 func (in *input) hold(s *plan.Source, held *emitter.Survey, b beginning, most int64) {
 	in.held[held.Partition] = *held
-	in.inOrder[s.ID] = held.IsFile && s.OrderMatters
+	in.inOrder[s.ID] = held.IsFile && (s.OrderMatters || len(s.Fields.Required) > 0)
 	g := batch.Range{Partition: held.Partition, Start: held.Start, End: held.End, Identity: held.Identity, LeaderEpoch: batch.NoEpoch}
 	in.remaining = append(in.remaining, g)
 	if b.joins {

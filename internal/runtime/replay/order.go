@@ -36,11 +36,13 @@ var remedyMisorder = phrase.Of("the store is unchanged: keep %s, add a copy of i
 
 // remedy returns the advice for the error.
 func (e *misorderError) remedy() phrase.Phrase {
-	if !e.areFiles {
-		return remedyMisorder
+	anyOrder := phrase.Option("order", "arrival")
+	if e.areFiles {
+		ofFiles := anyOrder.Where("under file").InGo("file.Source.OrderByArrival")
+		return phrase.Of("%s; if no key is in several files, %s instead", remedyMisorder, phrase.Set(ofFiles))
 	}
-	anyOrder := phrase.Option("order", "arrival").Where("under file").InGo("file.Source.OrderByArrival")
-	return phrase.Of("%s; if no key is in several files, %s instead", remedyMisorder, phrase.Set(anyOrder))
+	ofTopics := anyOrder.Where("under kafka").InGo("kafka.Source.OrderByArrival")
+	return phrase.Of("%s; if the order between partitions does not matter, %s instead", remedyMisorder, phrase.Set(ofTopics))
 }
 
 // orderedSources returns the sources on whose order the results of a fill depend. It returns none if the same plan has
@@ -114,10 +116,16 @@ func (r *run) checkOrderOf(ctx context.Context, s *plan.Source) (isSettled bool,
 	if err != nil {
 		return false, err
 	}
+	if slices.ContainsFunc(all, func(s emitter.Survey) bool { return s.AnyOrder }) {
+		return true, nil
+	}
 	if merges {
 		return checkMovedKeys(ctx, reader, all, r.filledEntries(ctx))
 	}
-	return r.checkFileOrder(ctx, all)
+	if files, ok := reader.(fileReader); ok {
+		return checkFileOrder(ctx, files, all, r.fileHistory(ctx, s))
+	}
+	return true, nil
 }
 
 // filledEntries yields the entries that a fill runs.

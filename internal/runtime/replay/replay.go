@@ -156,8 +156,8 @@ type run struct {
 	hasBatchesOfOtherPlan bool
 	// skippedSources get no records in a fill.
 	skippedSources []string
-	// checksPartlyLate is exec.DriveOptions.ChecksPartlyLate.
-	checksPartlyLate bool
+	// stopsAtLate is set for a fill that late rows can stop. A replay goes on, and reports a batch whose counts differ.
+	stopsAtLate bool
 	// translate adapts an entry to the names in the run's plan. If it is nil, entries are run as they were recorded.
 	translate func(e *txstate.Entry)
 	// wrote, if set, is called with the write sets of each batch that has been run.
@@ -360,7 +360,8 @@ func (r *run) drive(ctx context.Context, db *pebblestate.DB, first, last, from b
 	}
 	entries, n := r.entries(ctx, first, last), int64(last+1-first)
 	o := exec.DriveOptions{Pending: r.o.Pending, Together: batchesPerWrite, From: from, Kept: r.changes}
-	o.ChecksPartlyLate = r.checksPartlyLate
+	o.AcceptsLate = !r.stopsAtLate
+	o.ChecksLateVersions = r.stopsAtLate
 	o.Adopted = func(txid batch.Txid) {
 		if txid >= from {
 			r.adopted++

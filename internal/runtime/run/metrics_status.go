@@ -19,7 +19,7 @@ type statusMetrics struct {
 	run       struct{ ready, paused, leading, epoch, inFlight, failing, lastError *prometheus.Desc }
 	partition struct{ position, end, logEnd, lag, oldest, unavailable *prometheus.Desc }
 	mirror    struct{ txid, failing, failures *prometheus.Desc }
-	sink      struct{ txid, records, held *prometheus.Desc }
+	sink      struct{ txid, records, held, waiting, waitingSince *prometheus.Desc }
 	ledger    struct{ first, held, base, bytes *prometheus.Desc }
 	savepoint struct{ txid, age, seconds, bytes, made, failing, failures *prometheus.Desc }
 	watermark struct{ time, lag, missing *prometheus.Desc }
@@ -81,6 +81,8 @@ func newStatusMetrics(labels prometheus.Labels) *statusMetrics {
 	m.sink.held = desc("sink_held", "1 while a sink gets no rows, and waits for its correction.", "sink")
 	m.sink.records = desc("sink_records_total",
 		"Records committed to a sink since the pipeline began.", "sink")
+	m.sink.waiting = desc("sink_waiting_records", "Records that wait in the store for the next commit of a paced sink.", "sink")
+	m.sink.waitingSince = desc("sink_waiting_since_timestamp_seconds", "When the oldest of those records began to wait.", "sink")
 
 	m.ledger.first = desc("ledger_first_txid", "The txid of the first entry that the ledger holds.")
 	m.ledger.held = desc("ledger_held", "1 while a savepoint keeps the ledger beyond its retention limits.")
@@ -178,6 +180,10 @@ func (m *statusMetrics) collect(out samples, st *Status) {
 		out.gauge(m.sink.txid, float64(s.Txid), s.Name)
 		out.gauge(m.sink.held, truth(s.Held != ""), s.Name)
 		out.counter(m.sink.records, float64(s.Records), s.Name)
+		out.gauge(m.sink.waiting, float64(s.Waiting), s.Name)
+		if !s.WaitingSince.IsZero() {
+			out.gauge(m.sink.waitingSince, float64(s.WaitingSince.Unix()), s.Name)
+		}
 	}
 	if l := st.Ledger; l != nil {
 		out.gauge(m.ledger.first, float64(l.First))

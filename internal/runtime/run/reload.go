@@ -189,6 +189,16 @@ func (q *reloads) signal() <-chan struct{} {
 	return q.asked.c
 }
 
+// next returns the plan of the waiting request, or nil.
+func (q *reloads) next() *plan.Plan {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.waiting == nil {
+		return nil
+	}
+	return q.waiting.plan
+}
+
 // take returns the waiting request, or nil.
 func (q *reloads) take() *reloadRequest {
 	q.mu.Lock()

@@ -237,7 +237,12 @@ func (st *Status) addSinks(x *exec.Executor, p *plan.Plan) {
 		if traits, declared := p.SinkTraits[g.Sink]; declared && p.InSQL { // the file does not name the sink's stream
 			s.Describe = traits.Destination
 		}
+		s.Waiting = g.Waiting.Records
+		s.WaitingSince = g.Waiting.Since
 		st.Sinks = append(st.Sinks, s)
+		if err := g.Waiting.Failure; err != nil {
+			st.Reasons = append(st.Reasons, p.Speller().Error(err).Error())
+		}
 		if s.Held != "" {
 			st.Warnings = append(slices.Clip(st.Warnings), describeHold(s.Name, s.Held))
 		}

@@ -5,14 +5,15 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/cluster/fabric"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 )
 
 const (
 	handOverPoll = 50 * time.Millisecond
-	// handOverLimit bounds how long a master waits for unrecorded batches and for the slots' output before it yields.
-	// They may be stuck for a reason that the next version fixes.
+	// handOverLimit bounds how long a master waits for unrecorded batches and for the output of slots and paced sinks
+	// before it yields. They may be stuck for a reason that the next version fixes.
 	handOverLimit = time.Minute
 )
 
@@ -40,7 +41,7 @@ func (t *term) handOver(ctx context.Context) {
 		for began := time.Now(); m.Standing() == fabric.Leaving; {
 			if s.paused.Load() {
 				began = time.Now()
-			} else if t.mayYield(ctx, time.Since(began) > handOverLimit) {
+			} else if t.mayYield(ctx, began.Add(handOverLimit)) && !s.paused.Load() { // the call may have taken long
 				m.Yield()
 			}
 			if !expires(handOverPoll, t.finished) {
@@ -59,9 +60,9 @@ func (t *term) handOver(ctx context.Context) {
 }
 
 // mayYield reports whether another version could continue from here. Only this one can finish a batch that it has
-// recorded. Once the change is overdue, other batches in flight are dropped, and undelivered output is left to the next
+// recorded. After the deadline, other batches in flight are dropped, and undelivered output is left to the next
 // version's slots. That version refuses to start if it would lose the output.
-func (t *term) mayYield(ctx context.Context, overdue bool) bool {
+func (t *term) mayYield(ctx context.Context, deadline time.Time) bool {
 	st := t.get()
 	quiet := st.runner != nil && len(st.runner.Stats().InFlight) == 0
 	db, err := t.s.store.current()
@@ -77,7 +78,15 @@ func (t *term) mayYield(ctx context.Context, overdue bool) bool {
 	if quiet && t.s.cfg.Plan.SlotSinks() != nil {
 		quiet = st.settle != nil && st.settle() == nil
 	}
-	return quiet || overdue
+	if !quiet {
+		return time.Now().After(deadline)
+	}
+	err = t.deliverBeforeChange(ctx, st.exec, everySink, max(time.Until(deadline), releaseGrace))
+	if err == nil || batch.KindOf(err) == batch.Permanent { // the next version may correct the cause
+		return true
+	}
+	expires(time.Second, t.finished) // as a backoff
+	return time.Now().After(deadline)
 }
 
 // allowSettling lets handOver settle the sinks that the slots deliver, until stop is called.

@@ -2,6 +2,7 @@ package run
 
 import (
 	"testing"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -31,7 +32,8 @@ func checkYielding(t *testing.T, p *plan.Plan) {
 	db, _ := s.store.current()
 	defer db.Close()
 	opening := &term{s: s}
-	if opening.mayYield(ctx, false) || !opening.mayYield(ctx, true) {
+	later := time.Now().Add(time.Hour)
+	if opening.mayYield(ctx, later) || !opening.mayYield(ctx, time.Time{}) {
 		t.Error("a master that cannot open its sources must yield when that is overdue, and no earlier")
 	}
 	if err := db.Store().Claim(ctx, 1); err != nil {
@@ -40,7 +42,7 @@ func checkYielding(t *testing.T, p *plan.Plan) {
 	if err := db.Store().Record(ctx, txstate.Entry{Txid: 1, Attempt: batch.Attempt{Epoch: 1, N: 1}}); err != nil {
 		t.Fatal(err)
 	}
-	if opening.mayYield(ctx, true) {
+	if opening.mayYield(ctx, time.Time{}) {
 		t.Error("it yields a batch that only its version can finish")
 	}
 }

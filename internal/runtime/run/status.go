@@ -106,6 +106,10 @@ type SinkStatus struct {
 	Txid     batch.Txid // the last batch with output; 0 if there was none
 	Records  int64
 	Held     string // why the sink's output is being held back; empty if it is not
+	// Waiting is how many of the records wait in the store for the next commit of a paced sink.
+	Waiting int64
+	// WaitingSince is the time of their first batch, or zero.
+	WaitingSince time.Time
 }
 
 // MirrorStatus is the state of one mirror of the committed positions.

@@ -184,6 +184,15 @@ func (t *term) connect(ctx, leased context.Context) (err error) {
 		t.suspend()
 	}
 	caughtUp := err == nil && s.open.Load() != nil
+	next := s.reloads.next()
+	isReloading := err == nil && next != nil && !t.isEnding(leased)
+	if isReloading {
+		isAltered := func(sink string) bool { return definition.AltersSink(leased, p, next, sink) }
+		_ = t.deliverBeforeChange(leased, x, isAltered, reloadGrace) // the reload is refused if rows are left
+	}
+	if !isReloading || t.isEnding(leased) { // a stop may have come meanwhile
+		err = cmp.Or(err, t.deliverWaiting(leased, x, caughtUp))
+	}
 	if err = cmp.Or(err, t.settle(leased, x, caughtUp)); t.master != nil && caughtUp && err == nil {
 		t.master.Finish()
 	}
@@ -211,6 +220,7 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 		Delivery: s.cfg.Delivery, Skips: s.cfg.Skips,
 	}
 	cfg.Delivery.Deliver = true
+	cfg.Delivery.RunsBatches = true
 	if t.connected { // the flags for a start have had their effect
 		at, _ := s.progress.get()
 		cfg.Delivery.Refill, cfg.Delivery.Fresh = nil, s.cfg.Fresh && at.txid == 0
