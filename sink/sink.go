@@ -104,6 +104,8 @@ type Output struct {
 	Epoch batch.Epoch
 	Chain uint64 // the progress to store with it
 	Time  time.Time
+	// First is the txid of the first batch in the release of a paced sink. Otherwise it is 0.
+	First batch.Txid
 	Parts []Part // by source partition, then by later stages and their shards
 	Count int64
 	// Stream, if not nil, holds the records in place of Parts. Only a Streamer gets such output.

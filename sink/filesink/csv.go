@@ -2,10 +2,13 @@ package filesink
 
 import (
 	"bytes"
+	"fmt"
+	"sync"
 
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/safetext"
 	"github.com/tridentd/tridentd/internal/format/jsonscan"
+	"github.com/tridentd/tridentd/internal/format/parquetrow"
 	"github.com/tridentd/tridentd/sink"
 )
 
@@ -14,12 +17,12 @@ import (
 type csvRows struct {
 	*lines
 	format *Format
-	doc    *document
+	doc    *parquetrow.Document
 	line   []byte
 }
 
 func newCSVRows(out *lines, f *Format) (*csvRows, error) {
-	c := &csvRows{lines: out, format: f, doc: newDocument(f.Columns)}
+	c := &csvRows{lines: out, format: f, doc: parquetrow.NewDocument(parquetrow.FieldsOf(f.Columns))}
 	for i := range f.Columns {
 		c.separate(i)
 		c.text(i, []byte(f.Columns[i].Name))
@@ -28,17 +31,17 @@ func newCSVRows(out *lines, f *Format) (*csvRows, error) {
 }
 
 func (c *csvRows) add(r *sink.Record) error {
-	if err := c.doc.read(r.Value); err != nil {
+	if err := c.doc.Read(r.Value); err != nil {
 		return badRow(err, "")
 	}
-	for i, f := range c.doc.fields {
+	for i, f := range c.doc.Fields {
 		c.separate(i)
 		switch {
-		case isNull(f) && len(c.doc.fields) == 1:
+		case parquetrow.IsNull(f) && len(c.doc.Fields) == 1:
 			c.field(nil) // write "", because readers skip empty lines
-		case isNull(f):
+		case parquetrow.IsNull(f):
 		case f.Kind == jsonscan.String:
-			text, err := c.doc.str(f)
+			text, err := c.doc.Text(f)
 			if err != nil {
 				return badRow(err, "")
 			}
@@ -48,6 +51,20 @@ func (c *csvRows) add(r *sink.Record) error {
 		}
 	}
 	return c.flush()
+}
+
+// refuseOnlyNull implements Format.Fits for a file whose only column is a text. Its null would be read as the empty text.
+func refuseOnlyNull(columns []Column) func(row []byte) error {
+	pool := sync.Pool{New: func() any { return parquetrow.NewDocument(parquetrow.FieldsOf(columns)) }}
+	return func(row []byte) error {
+		d := pool.Get().(*parquetrow.Document)
+		defer pool.Put(d)
+		if err := d.Read(row); err != nil || !parquetrow.IsNull(d.Fields[0]) {
+			return err
+		}
+		cause := fmt.Errorf("%s is null, which a CSV file with one column cannot tell from the empty text", columns[0].Name)
+		return badRow(cause, "replace the null with a text, filter the row out, or write a second column")
+	}
 }
 
 func (c *csvRows) separate(i int) {

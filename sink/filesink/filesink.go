@@ -9,7 +9,6 @@ import (
 	"hash"
 	"io"
 	"io/fs"
-	"maps"
 	"path"
 	"path/filepath"
 	"slices"
@@ -36,8 +35,12 @@ type Config struct {
 	// Name is the prefix of file names; the default is Sink. Sinks that share a directory need different names.
 	Name   string
 	Format Format
-	Roll   Roll
-	Logger hclog.Logger
+	// PartitionBy is as for Target.PartitionBy.
+	PartitionBy []string
+	// CommitEvery is as for Target.CommitEvery, and nil for the default. It excludes Roll.
+	CommitEvery *time.Duration
+	Roll        Roll
+	Logger      hclog.Logger
 }
 
 // Sink writes files. See the package's documentation for what it guarantees.
@@ -54,9 +57,10 @@ type Sink struct {
 	journal  journal
 	manifest manifest
 	claimed  bool
-	at       step        // the last step that this sink has written; valid if claimed
-	part     *step       // the step that Commit will write; nil if nothing is prepared
-	timer    *time.Timer // triggers the next roll; nil until rows are pending
+	// pacedByDefault is step.PacedByDefault, as Progress has found it. A run may begin although its claim has failed.
+	pacedByDefault bool
+	at             step  // the last step that this sink has written; valid if claimed
+	part           *step // the step that Commit will write; nil if nothing is prepared
 }
 
 var _ sink.Sink = (*Sink)(nil)
@@ -78,14 +82,14 @@ func New(cfg Config) (*Sink, error) {
 	if cfg.Name == "" {
 		cfg.Name = cfg.Sink
 	}
-	if err := errors.Join(cfg.Format.Check(), cfg.Roll.complete()); err != nil {
+	if err := errors.Join(cfg.Format.Check(), cfg.checkPace(), cfg.checkPartitioning()); err != nil {
 		return nil, refuse(err, "")
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = hclog.NewNullLogger()
 	}
 	s := &Sink{cfg: cfg, log: cfg.Logger, run: rand.Text()}
-	s.port = sinkport.New(s, abilities{})
+	s.port = sinkport.New(s, abilities{s})
 	return s, nil
 }
 
@@ -142,6 +146,7 @@ func (s *Sink) Progress(ctx context.Context) (sink.Progress, error) {
 	if err != nil {
 		return sink.Progress{}, s.failure("reading the progress", err)
 	}
+	s.pacedByDefault = last.Number == 0 || last.PacedByDefault
 	return last.progress()
 }
 
@@ -184,6 +189,7 @@ func (s *Sink) claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 		next.Epoch = epoch
 		if last.Number == 0 {
 			next.Chain = hex(0)
+			next.PacedByDefault = true
 		}
 		if last.Entry == 0 {
 			if next.Entry, err = s.manifest.last(ctx); err != nil { // a manifest can outlive its journal
@@ -200,7 +206,7 @@ func (s *Sink) claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 		if err := s.sweep(ctx, epoch); err != nil {
 			return sink.Progress{}, err
 		}
-		if err := s.rollIfDue(ctx); err != nil {
+		if err := s.publishPieces(ctx); err != nil {
 			return sink.Progress{}, err
 		}
 		return next.progress()
@@ -274,7 +280,7 @@ func (s *Sink) publish(ctx context.Context, st *step, epoch batch.Epoch, mustExi
 	return s.manifest.add(ctx, st, s.journal.asideName(st.Number, epoch))
 }
 
-// sweep removes staged files that were never committed, and pieces that a roll has already joined. It keeps the files
+// sweep removes staged files that were never committed, and pieces that have been published. It keeps the files
 // of any process that has claimed the sink in the meantime.
 func (s *Sink) sweep(ctx context.Context, epoch batch.Epoch) error {
 	names, err := s.place.names(ctx, s.journal.dir)
@@ -309,19 +315,12 @@ func (s *Sink) Prepare(ctx context.Context, out *sink.Output) error {
 		return s.failure("prepare", errUnclaimed)
 	}
 	st := s.next(out.Epoch, out.Txid, hex(out.Chain))
-	folders, err := byFolder(out)
-	if err != nil {
-		return err
+	st.First = out.First
+	format := s.cfg.Format.withoutColumns(s.cfg.PartitionBy)
+	if out.First != 0 && out.Stream != nil { // the file of a single batch must not depend on the memory limit
+		format.room = out.Stream.Room
 	}
-	switch {
-	case len(folders) == 0:
-		st.Bare, st.Waiting = true, s.at.Waiting
-	case s.cfg.Roll == (Roll{}):
-		err = s.writeFiles(ctx, st, &s.cfg.Format, folders)
-	default:
-		st.Waiting, err = s.writePieces(ctx, out, folders)
-	}
-	if err != nil {
+	if err := s.writeFiles(ctx, st, format, byFolder(out, s.cfg.folderOf())); err != nil {
 		return s.failure("writing the batch", err)
 	}
 	s.part = st
@@ -332,37 +331,43 @@ func (s *Sink) Prepare(ctx context.Context, out *sink.Output) error {
 func (s *Sink) next(epoch batch.Epoch, txid batch.Txid, chain string) *step {
 	return &step{
 		Pipeline: s.cfg.Pipeline, Sink: s.cfg.Sink, Run: s.run, Epoch: epoch, Txid: txid, Chain: chain,
-		PartEpoch: epoch, PartRun: s.run, Round: s.at.Round, Entry: s.at.Entry,
+		PartEpoch: epoch, PartRun: s.run, Round: s.at.Round, Entry: s.at.Entry, PacedByDefault: s.at.PacedByDefault,
 	}
 }
 
 // writeFiles stages a file for each directory, and records them in st.
-func (s *Sink) writeFiles(ctx context.Context, st *step, f *Format, folders map[string]feed) error {
-	f = new(*f)
+func (s *Sink) writeFiles(ctx context.Context, st *step, f Format, all folders) error {
 	f.onFormula = s.warnOfFormula
-	st.Entry++
-	for i, folder := range slices.Sorted(maps.Keys(folders)) {
-		name := s.fileName(folder, st, f)
-		switch there, err := s.place.has(ctx, name); {
-		case err != nil:
-			return err
-		case there:
-			return s.unlessOvertaken(ctx, batch.NewError(batch.Permanent, batch.CodeSinkDiffers, "write", fmt.Errorf("%s has a file %s that is not in the sink's journal", s.place, name),
-				"move the files of earlier runs away, or use an empty directory: the sink never overwrites a published file"))
-		}
-		var c content
-		err := s.place.write(ctx, s.partName(st, i), func(w io.Writer) error {
-			m := &measured{w: w, sum: sha256.New()}
-			n, err := f.write(m, folders[folder])
-			c = content{Records: n, Bytes: m.bytes, SHA256: fmt.Sprintf("%x", m.sum.Sum(nil))}
-			return err
-		})
-		if err != nil {
-			return err
-		}
-		st.Files = append(st.Files, name)
-		st.Contents = append(st.Contents, c)
+	err := all(func(folder string, rows feed) error { return s.writeFile(ctx, st, &f, folder, rows) })
+	if len(st.Files) == 0 {
+		st.Bare = true
+	} else {
+		st.Entry++
 	}
+	return err
+}
+
+func (s *Sink) writeFile(ctx context.Context, st *step, f *Format, folder string, rows feed) error {
+	name := s.fileName(folder, st, f)
+	switch there, err := s.place.has(ctx, name); {
+	case err != nil:
+		return err
+	case there:
+		return s.unlessOvertaken(ctx, batch.NewError(batch.Permanent, batch.CodeSinkDiffers, "write", fmt.Errorf("%s has a file %s that is not in the sink's journal", s.place, name),
+			"move the files of earlier runs away, or use an empty directory: the sink never overwrites a published file"))
+	}
+	var c content
+	err := s.place.write(ctx, s.partName(st, len(st.Files)), func(w io.Writer) error {
+		m := &measured{w: w, sum: sha256.New()}
+		n, err := f.write(m, rows)
+		c = content{Records: n, Bytes: m.bytes, SHA256: fmt.Sprintf("%x", m.sum.Sum(nil))}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	st.Files = append(st.Files, name)
+	st.Contents = append(st.Contents, c)
 	return nil
 }
 
@@ -425,9 +430,6 @@ func (s *Sink) Commit(ctx context.Context) error {
 	if err := s.decide(ctx, st); err != nil {
 		return err
 	}
-	if err := s.rollIfDue(ctx); err != nil {
-		return s.failure("rolling", err)
-	}
 	s.claimed = true
 	return nil
 }
@@ -466,10 +468,8 @@ func (s *Sink) Forget(ctx context.Context) error {
 		return s.failure("forget", errUnclaimed)
 	}
 	s.claimed = false // a failure requires a new claim
-	if err := s.roll(ctx); err != nil {
-		return s.failure("rolling", err)
-	}
-	st := &step{Pipeline: s.cfg.Pipeline, Sink: s.cfg.Sink, Run: s.run, Epoch: s.at.Epoch, Chain: hex(0), Round: s.at.Round + 1, Entry: s.at.Entry}
+	st := s.next(s.at.Epoch, 0, hex(0))
+	st.Round++
 	if err := s.journal.take(ctx, s.at.Number, st); err != nil {
 		return s.failure("forget", err)
 	}
@@ -477,23 +477,16 @@ func (s *Sink) Forget(ctx context.Context) error {
 	return nil
 }
 
-// Close implements sink.Sink. It rolls pending rows into files, even past the deadline of ctx, because there may be no
-// next run.
-func (s *Sink) Close(ctx context.Context) error {
+// Close implements sink.Sink.
+func (s *Sink) Close(context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.place == nil {
 		return nil
 	}
-	s.part = nil
-	err := s.rollOutsideBatch(context.WithoutCancel(ctx), s.roll)
-	if err != nil {
-		err = fmt.Errorf("%w: %w", sink.ErrUnfinished, err)
-	}
-	if s.timer != nil {
-		s.timer.Stop()
-	}
 	p := s.place
-	s.place, s.claimed = nil, false
-	return errors.Join(err, p.close())
+	s.place = nil
+	s.part = nil
+	s.claimed = false
+	return p.close()
 }

@@ -9,11 +9,11 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/format/parquetrow"
 	"github.com/tridentd/tridentd/sink"
 )
 
@@ -39,70 +39,8 @@ type Format struct {
 	EscapeFormulas bool `json:",omitempty"`
 
 	onFormula func(column string) // called for such a text if it is not escaped; may be nil
+	room      int64               // as sink.Stream.Room
 }
-
-// Column is one field of the rows.
-type Column struct {
-	Name string
-	Type Type // ignored for CSV
-	Elem Type // of a list
-	// Scale is a Parquet decimal's number of fractional digits, from 0 to MaxScale. Values with more are rejected.
-	Scale int
-}
-
-// InMicroseconds returns c with TypeTimestampMicros in place of TypeTimestamp.
-func (c Column) InMicroseconds() Column {
-	if c.Type == TypeTimestamp {
-		c.Type = TypeTimestampMicros
-	}
-	if c.Elem == TypeTimestamp {
-		c.Elem = TypeTimestampMicros
-	}
-	return c
-}
-
-// Type is the type of a Parquet column. All types are nullable.
-type Type uint8
-
-// The types, with their JSON representations.
-const (
-	TypeBool      Type = iota
-	TypeInt            // of 64 bits
-	TypeUint           // of 64 bits
-	TypeFloat          // a number, "NaN", "+Inf" or "-Inf"
-	TypeDecimal        // a string or a number
-	TypeString         //
-	TypeBytes          // base64
-	TypeTimestamp      // RFC 3339
-	TypeJSON           // any value, stored as its JSON text
-	TypeList           // an array of Elem, which must not be a list
-	// TypeTimestampMicros is like TypeTimestamp, but is stored in microseconds, which cover the years 1 to 9999.
-	TypeTimestampMicros
-	// TypeJSONText is TypeJSON, but a string holds the text of the document. JSON's null can then differ from a null.
-	TypeJSONText
-	// TypeDate is a day, such as "2026-01-31".
-	TypeDate
-	// TypeLocalTimestamp is like TypeTimestampMicros, but has no time zone: readers in any zone see its time in UTC.
-	TypeLocalTimestamp
-)
-
-var typeNames = [...]string{
-	"bool", "int", "uint", "float", "decimal", "string", "bytes", "timestamp", "json", "list", "timestamp_us", "json text",
-	"date", "local timestamp",
-}
-
-func (t Type) String() string { return typeNames[t] }
-
-func (t Type) isTimestamp() bool {
-	return t == TypeTimestamp || t == TypeTimestampMicros || t == TypeLocalTimestamp
-}
-
-// A Parquet decimal has at most Precision digits, Scale of them after the point.
-const (
-	Precision    = 38
-	MaxScale     = Precision
-	DefaultScale = 9
-)
 
 // Check validates the format.
 func (f *Format) Check() error {
@@ -124,18 +62,7 @@ func (f *Format) Check() error {
 	if f.Form != FormCSV && f.Form != FormParquet {
 		return nil
 	}
-	if len(f.Columns) == 0 {
-		return errors.New("the rows have no fields")
-	}
-	for i, c := range f.Columns {
-		switch {
-		case slices.ContainsFunc(f.Columns[:i], func(d Column) bool { return d.Name == c.Name }):
-			return fmt.Errorf("two fields are named %s", c.Name)
-		case c.Scale < 0 || c.Scale > MaxScale:
-			return fmt.Errorf("scale: %d is not within 0 and %d", c.Scale, MaxScale)
-		}
-	}
-	return nil
+	return parquetrow.CheckColumns(f.Columns)
 }
 
 // Text names the file format and its compression.
@@ -231,8 +158,8 @@ func (j *jsonRows) add(r *sink.Record) error {
 	if line == nil {
 		line = []byte("null")
 	}
-	if bytes.IndexByte(line, '\n') >= 0 {
-		return badRow(errors.New("the value holds a line break, which ends a record in the file"), "write it as JSON")
+	if err := refuseLineBreak(line); err != nil {
+		return badRow(err, "write it as JSON")
 	}
 	if _, err := j.Write(line); err != nil {
 		return err
@@ -244,42 +171,27 @@ func (j *jsonRows) add(r *sink.Record) error {
 	return err
 }
 
+func refuseLineBreak(row []byte) error {
+	if bytes.IndexByte(row, '\n') >= 0 {
+		return errors.New("the value holds a line break, which ends a record in the file")
+	}
+	return nil
+}
+
 func badRow(err error, remedy string) error {
 	return batch.NewError(batch.Permanent, batch.CodeBadRecord, "write", err, remedy)
 }
 
-// Fits returns a function that checks whether a row can be written in the format, for use while the row can still be
-// rejected. It returns nil if every row with the columns' types can be written. The function is safe for concurrent
-// use.
-func (f *Format) Fits() func(row []byte) error {
+// fitsFile is Fits for a sink without partitions.
+func (f *Format) fitsFile() func(row []byte) error {
+	if f.Form == FormCSV && len(f.Columns) == 1 && f.Columns[0].Type == TypeString {
+		return refuseOnlyNull(f.Columns)
+	}
+	if f.Form == FormCSV {
+		return nil
+	}
 	if f.Form != FormParquet {
-		return nil
+		return refuseLineBreak
 	}
-	var doubtful []Column
-	for _, c := range f.Columns {
-		t := c.Type
-		if t == TypeList {
-			t = c.Elem
-		}
-		if t == TypeDecimal || t == TypeDate || t.isTimestamp() {
-			doubtful = append(doubtful, c)
-		}
-	}
-	if len(doubtful) == 0 {
-		return nil
-	}
-	pool := sync.Pool{New: func() any { return newDocument(doubtful) }}
-	return func(row []byte) error {
-		d := pool.Get().(*document)
-		defer pool.Put(d)
-		if err := d.read(row); err != nil {
-			return err
-		}
-		for i := range doubtful {
-			if _, err := d.value(i); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
+	return parquetrow.Fits(f.Columns)
 }

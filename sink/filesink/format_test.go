@@ -222,7 +222,7 @@ func TestParquetTypes(t *testing.T) {
 	dir := t.TempDir()
 	null := reading(1)
 	null.Value, null.Tags, null.Scores, null.Nested = codec.Null[float64]{}, nil, []float64{1, -2.5}, nil
-	write(t, Parquet[Reading]("out"), dir, reading(0), null)
+	write(t, Parquet[Reading]("out").Nanoseconds(), dir, reading(0), null)
 	b := read(t, filepath.Join(dir, "out", "out-00000000000000000007.parquet"))
 	f, err := parquet.OpenFile(bytes.NewReader(b), int64(len(b)))
 	must(t, err)
@@ -297,7 +297,7 @@ func TestParquetTypes(t *testing.T) {
 // TestParquetAsAStruct reads what was written as somebody else's program does.
 func TestParquetAsAStruct(t *testing.T) {
 	dir := t.TempDir()
-	write(t, Parquet[Reading]("out").Compression("zstd"), dir, reading(0), reading(1))
+	write(t, Parquet[Reading]("out").Nanoseconds().Compression("zstd"), dir, reading(0), reading(1))
 	type row struct {
 		At     time.Time `parquet:"at,timestamp(nanosecond)"`
 		Sensor string    `parquet:"sensor"`
@@ -402,7 +402,7 @@ func TestSameBytes(t *testing.T) {
 	}
 	for _, target := range []Target[Reading]{
 		JSON[Reading]("").Compression("gzip"), JSON[Reading]("").Compression("zstd"), CSV[Reading]("").Compression("zstd"),
-		Parquet[Reading](""), Parquet[Reading]("").Compression("zstd"), Parquet[Reading]("").Compression("gzip"),
+		Parquet[Reading]("").Nanoseconds(), Parquet[Reading]("").Nanoseconds().Compression("zstd"), Parquet[Reading]("").Nanoseconds().Compression("gzip"),
 	} {
 		var files [2][]byte
 		for i := range files {
@@ -434,7 +434,7 @@ func TestWhatParquetCantHold(t *testing.T) {
 	} {
 		v := reading(0)
 		v.Price, _ = decimal.Parse("-" + strings.Repeat("9", 36) + ".99")
-		target := Parquet[Reading]("").Scale(2)
+		target := Parquet[Reading]("").Nanoseconds().Scale(2)
 		var r sink.Record
 		must(t, target.Encode(v, &r))
 		c.change(&v)
@@ -446,7 +446,7 @@ func TestWhatParquetCantHold(t *testing.T) {
 
 func TestMicrosecondsHoldTheLastYear(t *testing.T) {
 	type row struct{ At time.Time }
-	target, last := Parquet[row]("").Microseconds(), time.Date(9999, 12, 31, 23, 59, 59, 999_999_000, time.UTC)
+	target, last := Parquet[row](""), time.Date(9999, 12, 31, 23, 59, 59, 999_999_000, time.UTC)
 	var r sink.Record
 	if err := target.Encode(row{last.Add(1)}, &r); err == nil {
 		t.Error("a nanosecond is dropped")

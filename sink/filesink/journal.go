@@ -19,7 +19,7 @@ import (
 	"github.com/tridentd/tridentd/sink"
 )
 
-// step is one entry of the journal. It describes the sink's state after a claim, a batch, a roll or a call of Forget.
+// step is one entry of the journal. It describes the sink's state after a claim, a commit or a call of Forget.
 type step struct {
 	Version  int         `json:"tridentd"`
 	Pipeline string      `json:"pipeline"`
@@ -40,12 +40,14 @@ type step struct {
 	Entry uint64 `json:"entry,omitempty"`
 	// Contents describes each of Files. It is empty in steps that were written before manifests existed.
 	Contents []content `json:"contents,omitempty"`
-	// First is set if the step is a roll. It is the first batch whose rows are in Files.
+	// First is set if the sink is paced. It is the first batch whose rows are in Files.
 	First batch.Txid `json:"first_txid,omitempty"`
-	// Waiting describes the committed rows that have not been rolled into a file yet. It is nil if there are none.
+	// Waiting is set only by versions up to d9b0645f3. It describes committed rows that are not in a file yet.
 	Waiting *waiting `json:"waiting,omitempty"`
 	// Bare is set if the step only changes the progress.
 	Bare bool `json:"bare,omitempty"`
+	// PacedByDefault is set unless the journal was begun by a version whose default was a file for each batch.
+	PacedByDefault bool `json:"paced_by_default,omitempty"`
 }
 
 // content holds a file's row count, size and checksum.

@@ -8,7 +8,7 @@ import (
 type port = sinkport.Port
 
 // abilities has the methods of a Sink that only the runtime calls.
-type abilities struct{}
+type abilities struct{ sink *Sink }
 
 // BatchDeadline implements capacity.Declarer.
 func (abilities) BatchDeadline() capacity.Deadline { return capacity.None }

@@ -14,6 +14,7 @@ func StdJSON[T any](dir string) Target[T] {
 	enc, err := codec.EncodeStdJSON[T]()
 	t := Target[T]{destination: ownoutput.InDir(dir), dir: dir, form: "encoding/json", encode: enc, err: err, format: Format{Form: FormJSON}}
 	t.hiveLayout = hive.OutputOf(dir, stdMemberNames(reflect.TypeFor[T]()))
+	t.fits = t.format.Fits()
 	return t
 }
 

@@ -1,17 +1,17 @@
 package filesink
 
 import (
-	"encoding"
-	"encoding/json"
 	"reflect"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/codec"
-	"github.com/tridentd/tridentd/decimal"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/client/ownoutput"
 	"github.com/tridentd/tridentd/internal/format/hive"
+	"github.com/tridentd/tridentd/internal/format/parquetrow"
 	"github.com/tridentd/tridentd/internal/plan/roworder"
 	"github.com/tridentd/tridentd/sink"
 )
@@ -22,8 +22,8 @@ type hiveLayout = hive.Output
 
 type keyless = roworder.Keyless //nolint:unused // Target embeds it
 
-// Target is an engine.Target that writes a stream's values to a directory or a bucket: one file per batch, or one per
-// batch and subdirectory with By. Its methods return modified copies.
+// Target is an engine.Target that writes a stream's values to a directory or a bucket: one file per commit, or one per
+// commit and subdirectory with By or PartitionBy. Its methods return modified copies.
 type Target[T any] struct {
 	keyless //nolint:unused // roworder.NeedOf calls its method
 	destination
@@ -33,12 +33,17 @@ type Target[T any] struct {
 	shared bool   // file names begin with the pipeline's name
 	form   string // names the encoding in Describe; empty means format.Form
 	format Format
+	every  *time.Duration // nil for the default
 	roll   Roll
 	encode codec.Encode[T]
 	by     func(T) time.Time
 	unit   Unit
 	fits   func(row []byte) error // the result of Format.Fits; nil if every row fits
 	err    error
+
+	partitionBy []string
+
+	statesUnit bool // Microseconds or Nanoseconds has been called
 }
 
 // JSON writes values as JSON lines, which codec.JSON can read. dir is a directory, or a bucket URL with a prefix; for a
@@ -48,6 +53,7 @@ func JSON[T any](dir string) Target[T] {
 	enc, err := codec.EncodeJSON[T]()
 	t := Target[T]{destination: ownoutput.InDir(dir), dir: dir, encode: enc, err: err, format: Format{Form: FormJSON}}
 	t.hiveLayout = hive.OutputOf(dir, memberNames(reflect.TypeFor[T]()))
+	t.fits = t.format.Fits()
 	return t
 }
 
@@ -56,10 +62,12 @@ func JSON[T any](dir string) Target[T] {
 func CSV[T any](dir string) Target[T] { return columns[T](dir, FormCSV) }
 
 // Parquet writes structs as Parquet, with nullable columns. Integers become INT64, floats DOUBLE, times TIMESTAMP
-// (nanoseconds, UTC), decimal.Decimal DECIMAL(38, 9) (see Scale), []byte BYTE_ARRAY, and slices of those LIST. Strings
+// (microseconds, UTC), decimal.Decimal DECIMAL(38, 9) (see Scale), []byte BYTE_ARRAY, and slices of those LIST. Strings
 // and text marshalers become STRING, and everything else JSON. A value that its column cannot hold exactly is a bad
-// record. dir is as for [JSON].
-func Parquet[T any](dir string) Target[T] { return columns[T](dir, FormParquet).Scale(DefaultScale) }
+// record. dir is as for [JSON]. A sink that has written nanoseconds by default keeps them.
+func Parquet[T any](dir string) Target[T] {
+	return columns[T](dir, FormParquet).Scale(DefaultScale).replacing(TypeTimestamp, TypeTimestampMicros)
+}
 
 func columns[T any](dir string, form Form) Target[T] {
 	t := Target[T]{destination: ownoutput.InDir(dir), dir: dir, format: Format{Form: form}}
@@ -75,48 +83,11 @@ func columns[T any](dir string, form Form) Target[T] {
 	var names []string
 	for _, f := range fields {
 		names = append(names, f.Name)
-		c := Column{Name: f.Name, Type: typeOf(f.Type)}
-		if kind := f.Type.Kind(); c.Type == TypeJSON && (kind == reflect.Slice || kind == reflect.Array) {
-			if elem := typeOf(f.Type.Elem()); elem != TypeJSON {
-				c.Type, c.Elem = TypeList, elem
-			}
-		}
-		t.format.Columns = append(t.format.Columns, c)
+		t.format.Columns = append(t.format.Columns, parquetrow.ColumnOf(f.Name, f.Type))
 	}
 	t.hiveLayout = hive.OutputOf(dir, names)
+	t.fits = t.format.Fits(t.partitionBy...)
 	return t
-}
-
-// typeOf returns the column type for the JSON that codec.EncodeRow writes for the Go type t.
-func typeOf(t reflect.Type) Type {
-	p := reflect.PointerTo(t)
-	switch {
-	case t == reflect.TypeFor[time.Time]():
-		return TypeTimestamp
-	case t == reflect.TypeFor[decimal.Decimal]():
-		return TypeDecimal
-	case t == reflect.TypeFor[time.Duration](), p.Implements(reflect.TypeFor[encoding.TextMarshaler]()):
-		return TypeString
-	case p.Implements(reflect.TypeFor[json.Marshaler]()):
-		return TypeJSON
-	}
-	switch t.Kind() {
-	case reflect.Bool:
-		return TypeBool
-	case reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64, reflect.Uint8, reflect.Uint16, reflect.Uint32:
-		return TypeInt
-	case reflect.Uint, reflect.Uint64:
-		return TypeUint
-	case reflect.Float32, reflect.Float64:
-		return TypeFloat
-	case reflect.String:
-		return TypeString
-	case reflect.Slice:
-		if t.Elem().Kind() == reflect.Uint8 {
-			return TypeBytes
-		}
-	}
-	return TypeJSON
 }
 
 // Compression sets the codec: none (the default), gzip or zstd. Parquet also supports snappy, and defaults to it.
@@ -138,18 +109,53 @@ func (t Target[T]) By(unit Unit, f func(T) time.Time) Target[T] {
 	return t
 }
 
-// Roll combines batches into files that are limited by size or time.
+// CommitEvery sets how long rows wait in the store, so that those of many batches share a file. They are written earlier
+// if they reach 128 MiB as JSON, and when the run ends. With 0, each batch has its own files. That is the default for
+// JSON and CSV in a directory, while it is one minute for Parquet and for buckets.
+func (t Target[T]) CommitEvery(d time.Duration) Target[T] { t.every = &d; return t }
+
+// PartitionBy puts each row into a directory for the values of some fields, as in city=Paris/kind=sale, below that of By.
+// Parquet and CSV files leave those columns out, because readers take them from the directories. A row is a bad record
+// if such a value is an empty string, or too long for a name.
+func (t Target[T]) PartitionBy(fields ...string) Target[T] {
+	t.partitionBy = fields
+	t.fits = t.format.Fits(fields...)
+	return t
+}
+
+// Roll combines batches into files that are limited by size or time. It takes the place of CommitEvery.
 func (t Target[T]) Roll(r Roll) Target[T] { t.roll = r; return t }
 
-// Microseconds writes Parquet's timestamps in microseconds, which reach the years 1 to 9999, instead of nanoseconds,
-// which reach 1678 to 2261. A time with a fraction of a microsecond is then a bad record.
+// Microseconds writes Parquet's timestamps in microseconds, which reach the years 1 to 9999. A time with a fraction of a
+// microsecond is a bad record. It is the default for a new sink.
 func (t Target[T]) Microseconds() Target[T] {
-	columns := make([]Column, len(t.format.Columns))
-	for i, c := range t.format.Columns {
-		columns[i] = c.InMicroseconds()
+	t.statesUnit = true
+	return t.replacing(TypeTimestamp, TypeTimestampMicros)
+}
+
+// Nanoseconds writes Parquet's timestamps in nanoseconds, which reach only the years 1678 to 2261. Spark refuses them.
+func (t Target[T]) Nanoseconds() Target[T] {
+	t.statesUnit = true
+	return t.replacing(TypeTimestampMicros, TypeTimestamp)
+}
+
+// KeptTypes is for package engine. It returns the target of a sink whose files have nanoseconds by default, or nil if the
+// unit makes no difference.
+func (t Target[T]) KeptTypes() any {
+	kept := t.Nanoseconds()
+	if t.statesUnit || slices.Equal(kept.format.Columns, t.format.Columns) {
+		return nil
 	}
-	t.format.Columns = columns
-	t.fits = t.format.Fits()
+	return kept
+}
+
+// replacing returns a target whose columns have another type in place of one.
+func (t Target[T]) replacing(old, with Type) Target[T] {
+	t.format.Columns = slices.Clone(t.format.Columns)
+	for i := range t.format.Columns {
+		t.format.Columns[i] = parquetrow.Replacing(t.format.Columns[i], old, with)
+	}
+	t.fits = t.format.Fits(t.partitionBy...)
 	return t
 }
 
@@ -162,7 +168,7 @@ func (t Target[T]) Scale(digits int) Target[T] {
 		cs[i] = c
 	}
 	t.format.Columns = cs
-	t.fits = t.format.Fits()
+	t.fits = t.format.Fits(t.partitionBy...)
 	return t
 }
 
@@ -174,6 +180,9 @@ func (t Target[T]) Describe() string {
 	}
 	if t.by != nil {
 		text += ", by " + string(t.unit)
+	}
+	if len(t.partitionBy) > 0 {
+		text += ", partitioned by " + strings.Join(t.partitionBy, ", ")
 	}
 	return text
 }
@@ -204,7 +213,10 @@ func (t Target[T]) Open(pipeline, name string, env emitter.Env) (sink.Sink, erro
 	if err != nil {
 		return nil, batch.NewError(batch.Permanent, batch.CodeConfiguration, "file sink", err, "")
 	}
-	cfg := Config{Pipeline: pipeline, Sink: name, Dir: t.dir, Format: t.format, Roll: t.roll, Logger: env.Logger}
+	cfg := Config{
+		Pipeline: pipeline, Sink: name, Dir: t.dir, Format: t.format, PartitionBy: t.partitionBy,
+		CommitEvery: t.every, Roll: t.roll, Logger: env.Logger,
+	}
 	if t.shared {
 		cfg.Name = sharedName(pipeline, name)
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
@@ -18,10 +17,10 @@ import (
 )
 
 // This file chooses the rows of each request. The idempotency key of a request names its rows, so a choice that depends
-// on the service's speed is recorded before the request is sent.
+// on the service's speed or size limit is recorded before the request is sent.
 
-// firstRows is the size of a request until the service has shown its speed. A batch that has no more rows is
-// always one request, and needs no record.
+// firstRows is the size of a request until the service has shown its speed. A batch that has no more rows is one
+// request and needs no record, unless the service has refused a request of its size.
 const firstRows = 1000
 
 // probeRows is the size of one request that shows how much of a slow service's time is overhead. Requests grow beyond
@@ -31,21 +30,23 @@ const probeRows = 100
 // requestSize is the number of rows that the service is expected to manage in one request.
 type requestSize struct {
 	pace    capacity.Pace
-	probed  bool // the service has accepted a request of at most probeRows
-	ceiling int  // half the rows of the smallest request that was refused as too large
+	probed  bool  // the service has accepted a request of at most probeRows
+	ceiling int64 // half the bytes of the smallest request that was refused as too large; 0 if there is none
+
+	plannedCeiling int64 // the ceiling when the latest request was planned, before any halving
 }
 
 func newRequestSize() requestSize {
 	// A request that is too large may time out in each attempt, so it grows cautiously.
 	pace := capacity.Pace{Size: firstRows, Least: probeRows, Growth: 2, Slack: 1.25}
-	return requestSize{pace: pace, ceiling: math.MaxInt}
+	return requestSize{pace: pace}
 }
 
 func (r *requestSize) rows() int {
 	if r.pace.Size < firstRows && !r.probed {
 		return probeRows
 	}
-	return max(min(int(r.pace.Size), r.ceiling), firstRows)
+	return max(int(r.pace.Size), firstRows)
 }
 
 func (r *requestSize) accepted(rows int, took time.Duration) {
@@ -55,7 +56,17 @@ func (r *requestSize) accepted(rows int, took time.Duration) {
 
 func (r *requestSize) timedOut() { r.pace.Size = firstRows }
 
-func (r *requestSize) tooLarge(rows int) { r.ceiling = min(r.ceiling, rows/2) }
+// tooLarge notes a request that the service has refused for its size. The refusal of a single row explains those of the
+// requests that were halved to find it, so they no longer count. Otherwise a limit for each row would keep all requests
+// tiny.
+func (r *requestSize) tooLarge(rows int, bytes int64) {
+	switch {
+	case rows == 1:
+		r.ceiling = r.plannedCeiling
+	case r.ceiling == 0 || bytes/2 < r.ceiling:
+		r.ceiling = bytes / 2
+	}
+}
 
 // note lists the requests of a batch that a new process must repeat. The service has accepted all other rows before the
 // last of them, and has seen none after it.
@@ -92,7 +103,7 @@ func (s *sender) UseLog(log sinkport.CutLog) { s.log = log }
 func (s *sender) resume(output outputID) error {
 	d := &s.delivery
 	d.output = output
-	if s.log == nil || output.Rows <= firstRows {
+	if s.log == nil {
 		return nil
 	}
 	encoded, err := s.log.Load()
@@ -113,46 +124,79 @@ func (s *sender) resume(output outputID) error {
 		d.pending = append(d.pending, p.cut(s.cfg.MaxRows)...)
 		d.planned = max(d.planned, p.To)
 	}
-	hasSmallRequests := 0 < s.cfg.MaxRows && s.cfg.MaxRows <= firstRows
-	hasUnrecordedCuts := len(d.recorded) == 0 && s.log.IsOfEarlierRelease()
-	d.measures = !hasSmallRequests && !hasUnrecordedCuts
 	d.inDoubt = d.planned
-	if hasUnrecordedCuts {
+	if len(d.recorded) == 0 && s.log.IsOfEarlierRelease() {
 		d.inDoubt = output.Rows
+		return nil
 	}
+	d.canSaveCuts = true
+	d.followsSpeed = min(output.Rows, cmp.Or(s.cfg.MaxRows, output.Rows)) > firstRows
+	d.mustSaveCuts = d.followsSpeed || len(d.recorded) > 0
 	return nil
 }
 
 // plan makes the next rows of an output pending.
-func (s *sender) plan(ctx context.Context, w *window) (err error) {
+func (s *sender) plan(ctx context.Context, w *window) error {
 	d := &s.delivery
 	rows := d.output.Rows
-	next := piece{d.planned, rows}
-	if d.measures {
-		next.To = min(next.From+min(s.size.rows(), cmp.Or(s.cfg.MaxRows, rows)), rows)
-		next, err = w.shorten(next)
-		if err != nil {
-			return err
-		}
-		if err := s.record(ctx, next); err != nil {
-			return err
-		}
-	}
-	d.pending = next.cut(s.cfg.MaxRows)
-	d.planned = next.To
-	return nil
-}
-
-// record saves the note that a request is about to be sent.
-func (s *sender) record(ctx context.Context, next piece) error {
-	d := &s.delivery
-	requests := append(slices.DeleteFunc(slices.Clone(d.recorded), d.isAccepted), next)
-	encoded, err := json.Marshal(note{Output: d.output, Requests: requests})
+	usual := piece{d.planned, min(d.planned+cmp.Or(s.cfg.MaxRows, rows), rows)} // what any process would send
+	next, err := s.shorten(w, usual)
 	if err != nil {
 		return err
 	}
-	if err := s.log.Save(ctx, encoded); err != nil {
+	d.mustSaveCuts = d.mustSaveCuts || next != usual
+	if last := len(d.recorded) - 1; last >= 0 && d.isAccepted(d.recorded[last]) {
+		d.recorded = d.recorded[:last]
+	}
+	if err := s.record(ctx, append(d.recorded, next)); err != nil {
 		return err
+	}
+	d.pending = []piece{next}
+	d.planned = next.To
+	s.size.plannedCeiling = s.size.ceiling
+	return nil
+}
+
+// shorten returns as much of a piece as the service is expected to take in one request.
+func (s *sender) shorten(w *window, p piece) (_ piece, err error) {
+	if s.delivery.followsSpeed {
+		p.To = min(p.To, p.From+s.size.rows())
+		if p, err = w.shorten(p); err != nil {
+			return p, err
+		}
+	}
+	if s.delivery.canSaveCuts && s.size.ceiling > 0 {
+		return w.limitBody(p, s.size.ceiling)
+	}
+	return p, nil
+}
+
+// beginSavingCuts saves the requests of this delivery from now on. That must precede a change of the ceiling, because
+// another delivery of the same output would then choose different cuts.
+func (s *sender) beginSavingCuts(ctx context.Context) error {
+	d := &s.delivery
+	if !d.canSaveCuts || d.mustSaveCuts {
+		return nil
+	}
+	d.mustSaveCuts = true
+	if err := s.record(ctx, d.recorded); err != nil {
+		d.mustSaveCuts = false
+		return err
+	}
+	return nil
+}
+
+// record replaces the requests of the note, and saves that if another process could not derive them.
+func (s *sender) record(ctx context.Context, requests []piece) error {
+	d := &s.delivery
+	if d.mustSaveCuts {
+		encoded, err := json.Marshal(note{Output: d.output, Requests: requests})
+		if err != nil {
+			return err
+		}
+		if err := s.log.Save(ctx, encoded); err != nil {
+			return err
+		}
 	}
 	d.recorded = requests
 	return nil

@@ -32,7 +32,7 @@ func (l *memoryLog) Save(_ context.Context, note []byte) error {
 }
 
 // start opens a sink as a new process would, which takes the service to manage a number of rows.
-func start(t *testing.T, target Target[int], log *memoryLog, rows int64) sink.Sink {
+func start[T any](t *testing.T, target Target[T], log *memoryLog, rows int64) sink.Sink {
 	k := open(t, target, "")
 	s, _ := sinkport.As[*sender](k)
 	s.UseLog(log)

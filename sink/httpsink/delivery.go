@@ -22,12 +22,15 @@ type delivery struct {
 	// These are unused with Config.PerRecord.
 	pending  []piece // what is left to send of the planned rows, with the next piece last
 	planned  int     // the number of rows that are pending or answered
-	measures bool    // the cuts follow the service's speed, and are recorded
 	recorded []piece // note.Requests
 	output   outputID
 	// inDoubt is the end of the rows that the service may have applied in an earlier attempt. It can answer their
 	// repetition from memory, which says nothing about its speed.
 	inDoubt int
+
+	canSaveCuts  bool // the output can have a note, so its cuts may differ from those of Config.MaxRows
+	mustSaveCuts bool // another process could cut differently, so each request is saved before it is sent
+	followsSpeed bool // the service's speed decides how many rows a request has
 }
 
 // piece is a half-open range of positions in an output.
@@ -109,9 +112,16 @@ func (s *sender) sendPieces(ctx context.Context, header http.Header, out *sink.O
 			return unread
 		}
 		size := len(rows)
-		status, err := s.request(ctx, header, s.body(rows))
+		body := s.body(rows)
+		status, err := s.request(ctx, header, body)
 		if s.mayBeApplied {
 			d.inDoubt = max(d.inDoubt, p.To)
+		}
+		if status == http.StatusRequestEntityTooLarge {
+			if err := s.beginSavingCuts(ctx); err != nil {
+				return err
+			}
+			s.size.tooLarge(size, int64(len(body)))
 		}
 		switch {
 		case err == nil:
@@ -120,9 +130,6 @@ func (s *sender) sendPieces(ctx context.Context, header http.Header, out *sink.O
 			}
 			d.pending = d.pending[:last]
 		case size > 1 && s.halves(status):
-			if status == http.StatusRequestEntityTooLarge {
-				s.size.tooLarge(size)
-			}
 			middle := p.From + size/2
 			d.pending = append(d.pending[:last], piece{middle, p.To}, piece{p.From, middle})
 		case size == 1 && s.skips(status):

@@ -43,7 +43,7 @@ func openWindow(out *sink.Output) *window {
 
 // get returns the rows of a piece. They are valid until the next call.
 func (w *window) get(p piece) ([]row, error) {
-	rows, err := w.fitting(p, w.room)
+	rows, err := w.fitting(p, w.room, bytesInMemory)
 	if err != nil || len(rows) == p.To-p.From {
 		return rows, err
 	}
@@ -55,12 +55,23 @@ func (w *window) get(p piece) ([]row, error) {
 // shorten returns as much of a piece as leaves memory for the body of its request, and for collecting garbage.
 func (w *window) shorten(p piece) (piece, error) {
 	const copies = 4
-	rows, err := w.fitting(p, w.room/copies)
+	rows, err := w.fitting(p, w.room/copies, bytesInMemory)
 	return piece{p.From, p.From + len(rows)}, err
 }
 
+// limitBody returns as much of a piece as fits in a request body of a number of bytes.
+func (w *window) limitBody(p piece, bytes int64) (piece, error) {
+	rows, err := w.fitting(p, bytes, bytesInBody)
+	return piece{p.From, p.From + len(rows)}, err
+}
+
+func bytesInMemory(r row) int64 { return int64(r.Size()) }
+
+// bytesInBody includes the comma or the line break after a row.
+func bytesInBody(r row) int64 { return int64(len(value(r.Record))) + 1 }
+
 // fitting returns the first rows of a piece that take at most a number of bytes, and at least one row.
-func (w *window) fitting(p piece, bytes int64) ([]row, error) {
+func (w *window) fitting(p piece, bytes int64, size func(row) int64) ([]row, error) {
 	if err := w.moveTo(p.From); err != nil {
 		return nil, err
 	}
@@ -68,7 +79,7 @@ func (w *window) fitting(p piece, bytes int64) ([]row, error) {
 		if err := w.fill(n + 1); err != nil {
 			return nil, err
 		}
-		bytes -= int64(w.rows[n].Size())
+		bytes -= size(w.rows[n])
 		if bytes < 0 && n > 0 {
 			return w.rows[:n], nil
 		}

@@ -80,7 +80,9 @@ func TransactionalID(pipeline, name string) string { return "tridentd.sink." + p
 
 // Group returns the consumer group that holds a sink's progress. Pipeline and sink names never contain a dot, except
 // in the suffix that names a slot.
-func Group(pipeline, name string) string { return "tridentd.sink." + pipeline + "." + name }
+func Group(pipeline, name string) string { return groupPrefix + pipeline + "." + name }
+
+const groupPrefix = "tridentd.sink."
 
 func configError(field, remedy, format string, args ...any) *batch.Error {
 	return batch.NewError(batch.Permanent, batch.CodeConfiguration, "kafka sink", phrase.SettingErrorf(field, format, args...), remedy)

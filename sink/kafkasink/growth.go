@@ -18,13 +18,13 @@ import (
 func (c *Config) keepsKeys(l layout) bool { return c.Deletes || l.Pinned }
 
 // settleLayouts completes the layouts of a batch's topics. That happens before any record is sent, so that they can be
-// stored first.
+// stored first. Each request has a timeout, but there is no overall one, because a large topic may have to be read.
 func (s *Sink) settleLayouts(ctx context.Context, out *sink.Output) error {
 	for topic, hasTombstone := range s.topicsIn(out) {
 		if hasTombstone || s.beginsCompacted(ctx, topic) {
 			s.watch.pin(topic)
 		}
-		if _, err := s.watch.keyPartitions(ctx, s.client, topic); err != nil {
+		if err := s.placeKeys(ctx, out, topic); err != nil {
 			return s.topicFailure("sending to topic "+topic, topic, err)
 		}
 		if l, _ := s.watch.layoutOf(topic); l.hasGrown() && !s.cfg.keepsKeys(l) {
@@ -32,6 +32,22 @@ func (s *Sink) settleLayouts(ctx context.Context, out *sink.Output) error {
 		}
 	}
 	return out.Err()
+}
+
+// placeKeys chooses the partitions for a topic's keys if necessary, and checks a batch against the topic's rows. A choice
+// that fails with its first batch is not kept, so that the next run can find a better one.
+func (s *Sink) placeKeys(ctx context.Context, out *sink.Output, topic string) error {
+	before, _ := s.watch.layoutOf(topic)
+	choosing, cancel := context.WithTimeout(ctx, s.timeouts.current)
+	defer cancel()
+	if _, err := s.watch.keyPartitions(choosing, s.client, topic); err != nil {
+		return err
+	}
+	err := s.checkKeysStay(ctx, out, topic)
+	if err != nil && before.KeyPartitions == 0 {
+		s.watch.revokeChoice(topic)
+	}
+	return err
 }
 
 // beginsCompacted reports whether a topic is compacted, and the sink has yet to choose the partitions for its keys. The
@@ -79,7 +95,7 @@ func (s *Sink) topicsIn(out *sink.Output) map[string]bool {
 	if s.cfg.Keyless {
 		return nil
 	}
-	if l, _ := s.watch.layoutOf(s.cfg.Topic); !s.cfg.Routed && s.cfg.keepsKeys(l) && l.KeyPartitions > 0 {
+	if l, _ := s.watch.layoutOf(s.cfg.Topic); !s.cfg.Routed && s.cfg.keepsKeys(l) && l.KeyPartitions > 0 && !l.Unverified {
 		return nil
 	}
 	topics := map[string]bool{}

@@ -35,10 +35,15 @@ type storedLayout struct {
 	ID string `json:"id,omitempty"`
 	// KeyPartitions is the number of partitions over which the sink spreads its keys; 0 means all. See growth.go.
 	KeyPartitions int32 `json:"key_partitions,omitempty"`
+	// Deletes says that the sink has Config.Deletes. Only other sinks read it; see partitions_in_use.go.
+	Deletes bool `json:"deletes,omitempty"`
 	// Pinned says that KeyPartitions must not grow, although the sink lacks Config.Deletes.
 	Pinned bool `json:"pinned,omitempty"`
 	// Moved says that KeyPartitions has grown.
 	Moved bool `json:"moved,omitempty"`
+	// Unverified says that the topic had records before KeyPartitions was chosen, and some keys may have their rows in
+	// other partitions. See moved_keys.go.
+	Unverified bool `json:"unverified,omitempty"`
 	// Keys is the encoding of the keys that the sink has written. Only the progress has it.
 	Keys keyEncoding `json:"keys,omitzero"`
 }
@@ -52,8 +57,12 @@ func (w *lossWatch) layoutOf(topic string) (_ layout, known bool) {
 
 // setLayout replaces the layout of a topic. REQUIRES: w.mu is held.
 func (w *lossWatch) setLayout(topic string, l layout) {
+	l.Deletes = w.cfg.Deletes && l.KeyPartitions > 0
 	if w.cfg.needsNote(topic) && l.noted() != w.layouts[topic].noted() {
 		w.unsaved = true
+	}
+	if topic == w.cfg.Topic && !w.cfg.Plain {
+		w.copyToNote(l.storedLayout)
 	}
 	w.layouts[topic] = l
 }
@@ -96,37 +105,26 @@ func (w *lossWatch) keyPartitions(ctx context.Context, client *kgo.Client, topic
 		return 0, err
 	}
 	info := found[topic]
-	var inUse int32
+	var chosen keyChoice
 	switch {
 	case w.cfg.Keyless, info.Partitions == 0: // without partitions, the client reports what is wrong
-	case w.cfg.keepsKeys(l):
-		if inUse, err = w.chooseKeyPartitions(ctx, client, topic, info); err != nil {
+	case w.cfg.keepsKeys(l), w.isPinnedInNotes(topicVersion{topic, info.ID}):
+		w.pin(topic)
+		if chosen, err = w.chooseKeyPartitions(ctx, client, topic, info); err != nil {
 			return 0, err
 		}
 	default:
-		inUse = info.Partitions
+		chosen.partitions = info.Partitions
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.compare(topic, info)
 	l = w.layouts[topic]
-	l.KeyPartitions = inUse
+	l.KeyPartitions = chosen.partitions
+	l.Unverified = chosen.isUnverified
 	w.setLayout(topic, l)
 	w.warnOfGrowth(topic)
-	return inUse, nil
-}
-
-// chooseKeyPartitions returns layout.KeyPartitions for a topic that gets the sink's first keys.
-func (w *lossWatch) chooseKeyPartitions(ctx context.Context, client *kgo.Client, topic string, now kafkaconn.TopicInfo) (int32, error) {
-	w.mu.Lock()
-	siblings := w.siblings
-	w.mu.Unlock()
-	for _, sibling := range siblings {
-		if l, _ := sibling.layoutOf(topic); sibling.cfg.keepsKeys(l) && l.ID == now.ID && l.KeyPartitions > 0 {
-			return l.KeyPartitions, nil
-		}
-	}
-	return w.cfg.partitionsInUse(ctx, client, topic, now.Partitions)
+	return chosen.partitions, nil
 }
 
 // PlaceKeysLike implements sinkport.Producer.

@@ -27,14 +27,15 @@ type changing struct {
 	*topic
 	client *kgo.Client
 	epoch  batch.Epoch
-	warned sync.Map // the texts of the warnings
+	warned sync.Map          // the texts of the warnings
+	notes  map[string][]byte // by sink
 }
 
 func newChanging(p *topic) *changing {
 	client, err := kgo.NewClient(kgo.SeedBrokers(p.addr))
 	must(p.t, err)
 	p.t.Cleanup(client.Close)
-	c := &changing{topic: p, client: client}
+	c := &changing{topic: p, client: client, notes: map[string][]byte{}}
 	p.cfg.Logger = logging.Attach(hclog.NewNullLogger(), func(w logging.Warning) { c.warned.Store(w.Text, true) })
 	return c
 }
@@ -58,6 +59,13 @@ func (c *changing) start() (s sink.Sink) {
 	}
 	must(c.t, err)
 	c.t.Cleanup(func() { s.Close(c.t.Context()) })
+	noter, _ := sinkport.As[sinkport.Noter](s)
+	for name, note := range c.notes {
+		must(c.t, noter.ConsultNote(note))
+		if name == c.cfg.Sink {
+			must(c.t, noter.RestoreNote(note, true))
+		}
+	}
 	c.epoch++
 	return s
 }
@@ -74,6 +82,11 @@ func (c *changing) write(s sink.Sink, txid batch.Txid, value []byte) error {
 		if err == nil {
 			err = s.Commit(c.t.Context())
 		}
+		noter, _ := sinkport.As[sinkport.Noter](s)
+		must(c.t, noter.SaveNote(func(note []byte) error {
+			c.notes[c.cfg.Sink] = note
+			return nil
+		}))
 		if err == nil || batch.KindOf(err) == batch.Permanent || attempt == 4 {
 			return err
 		}
@@ -153,6 +166,82 @@ func TestARenamedSinkKeepsTheKeysOfACompactedTopicThatHasGrown(t *testing.T) {
 	c.awaitPartitions(3)
 	c.cfg.Sink = "renamed"
 	must(t, c.write(c.start(), 2, []byte("update")))
+	filled, err := filledPartitions(t.Context(), c.client, c.name)
+	must(t, err)
+	if len(filled) != 1 {
+		t.Errorf("the partitions end at %v", filled)
+	}
+}
+
+// produceForeign writes a record as another producer would, to the partition that our partitioner chooses among n.
+func (c *changing) produceForeign(partition int32, n int) {
+	client, err := kgo.NewClient(kgo.SeedBrokers(c.addr), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	must(c.t, err)
+	defer client.Close()
+	partitioner := kgo.StickyKeyPartitioner(nil).ForTopic(c.name)
+	for i := 0; ; i++ {
+		r := &kgo.Record{Topic: c.name, Key: fmt.Append(nil, "foreign", i), Partition: partition}
+		if partitioner.Partition(r, n) == int(partition) && partitioner.Partition(r, 12) != int(partition) {
+			must(c.t, client.ProduceSync(c.t.Context(), r).FirstErr())
+			return
+		}
+	}
+}
+
+func TestAForeignRecordDoesNotChangeThePartitionsOfANewSink(t *testing.T) {
+	withAndWithoutTransactions(t, func(t *testing.T, k *testenv.KafkaServer, c *changing) {
+		c.cfg.Deletes = true
+		must(t, c.write(c.start(), 1, []byte("row"))) // its layout is that of another topic with the same name
+		c.recreate(k, 12)
+		c.awaitPartitions(12)
+		c.produceForeign(4, 5)
+		c.cfg.Sink = "new"
+		must(t, c.write(c.start(), 1, []byte("row")))
+		filled, err := filledPartitions(t.Context(), c.client, c.name)
+		must(t, err)
+		if len(filled) < 10 {
+			t.Errorf("the partitions end at %v", filled)
+		}
+	})
+}
+
+func TestAForeignRecordDoesNotMoveTheKeysOfARenamedSink(t *testing.T) {
+	withAndWithoutTransactions(t, func(t *testing.T, _ *testenv.KafkaServer, c *changing) {
+		c.cfg.Deletes = true
+		must(t, c.write(c.start(), 1, []byte("row")))
+		_, err := kadm.NewClient(c.client).UpdatePartitions(t.Context(), 12, c.name)
+		must(t, err)
+		c.awaitPartitions(12)
+		c.produceForeign(11, 13)
+		c.cfg.Sink = "renamed"
+		if !c.cfg.Plain {
+			c.cfg.Pipeline += "-renamed"
+		}
+		must(t, c.write(c.start(), 1, []byte("update")))
+		filled, err := filledPartitions(t.Context(), c.client, c.name)
+		must(t, err)
+		if len(filled) != 3 || filled[11].end != 1 {
+			t.Errorf("the partitions end at %v", filled)
+		}
+	})
+}
+
+func TestASinkWithoutAPrecedentMovesNoKey(t *testing.T) {
+	c := newChanging(configured(t, map[string]string{"cleanup.policy": "compact"}))
+	admin := kadm.NewClient(c.client)
+	must(t, c.write(c.start(), 1, []byte("row")))
+	_, err := admin.UpdatePartitions(t.Context(), 3, c.name)
+	must(t, err)
+	c.awaitPartitions(3)
+	_, err = admin.DeleteGroup(t.Context(), Group(c.cfg.Pipeline, c.cfg.Sink))
+	must(t, err)
+	clear(c.notes)
+	c.cfg.Sink = "renamed"
+	for range 2 { // the first run must not record the number that it has refused
+		if err := c.write(c.start(), 1, []byte("update")); batch.CodeOf(err) != batch.CodeConfiguration {
+			t.Fatalf("got %v, want a refusal", err)
+		}
+	}
 	filled, err := filledPartitions(t.Context(), c.client, c.name)
 	must(t, err)
 	if len(filled) != 1 {

@@ -67,12 +67,15 @@ type lossWatch struct {
 	recreated []string          // the topics that were recreated and must not lose output
 	siblings  []*lossWatch      // see PlaceKeysLike
 
+	consulted map[topicVersion][]precedent // from the notes of the pipeline's sinks
+	copied    storedLayout                 // see copyToNote
+
 	writtenKeys keyEncoding // of the output so far
 	currentKeys keyEncoding // of further output
 }
 
 func newLossWatch(cfg *Config) *lossWatch {
-	return &lossWatch{cfg: cfg, tails: tails{}, layouts: map[string]layout{}}
+	return &lossWatch{cfg: cfg, tails: tails{}, layouts: map[string]layout{}, consulted: map[topicVersion][]precedent{}}
 }
 
 // Loss implements sinkport.LossWatcher.

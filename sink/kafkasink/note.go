@@ -11,7 +11,7 @@ import (
 )
 
 // The pipeline's store keeps the layouts that the sink's group cannot: those of the topics that records choose, and all
-// those of a sink without transactions.
+// those of a sink without transactions. It also keeps a copy of the layout in the group.
 
 // note has layouts by topic.
 type note map[string]notedLayout
@@ -40,12 +40,34 @@ func (c *Config) needsNote(topic string) bool {
 	return c.Routed && !c.Keyless
 }
 
+func decodeNote(encoded []byte) (saved note, _ error) {
+	if err := json.Unmarshal(encoded, &saved); err != nil {
+		return nil, batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "open",
+			fmt.Errorf("the stored note of a sink's topics: %w", err), "restore a savepoint")
+	}
+	return saved, nil
+}
+
+// ConsultNote implements sinkport.Noter.
+func (s producer) ConsultNote(encoded []byte) error {
+	saved, err := decodeNote(encoded)
+	w := s.watch
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for topic, l := range saved {
+		if s.cfg.Routed || topic == s.cfg.Topic {
+			version := topicVersion{topic, l.ID}
+			w.consulted[version] = append(w.consulted[version], precedent{storedLayout: l.storedLayout, samePipeline: true})
+		}
+	}
+	return err
+}
+
 // RestoreNote implements sinkport.Noter.
 func (s producer) RestoreNote(encoded []byte, hasOutput bool) error {
-	var saved note
-	if err := json.Unmarshal(encoded, &saved); err != nil {
-		return batch.NewError(batch.Permanent, batch.CodeStoreDamaged, "open",
-			fmt.Errorf("the stored note of the sink's topics: %w", err), "restore a savepoint")
+	saved, err := decodeNote(encoded)
+	if err != nil {
+		return err
 	}
 	w := s.watch
 	w.mu.Lock()
@@ -54,6 +76,9 @@ func (s producer) RestoreNote(encoded []byte, hasOutput bool) error {
 		if s.cfg.needsNote(topic) {
 			w.layouts[topic] = layout{storedLayout: l.storedLayout, written: l.Written && hasOutput, offered: l.Offered, restored: true}
 		}
+	}
+	if !s.cfg.Plain {
+		w.copyToNote(saved[s.cfg.Topic].storedLayout)
 	}
 	w.unsaved = !maps.Equal(w.note(), saved)
 	return nil
@@ -96,7 +121,21 @@ func (w *lossWatch) note() note {
 			current[topic] = l.noted()
 		}
 	}
+	if w.copied.KeyPartitions > 0 {
+		current[w.cfg.Topic] = notedLayout{storedLayout: w.copied}
+	}
 	return current
+}
+
+// copyToNote notes the layout that a sink with transactions stores in its group. The group may have expired or be hidden
+// when the sink is reset or renamed, so the copy stays until the sink has chosen its partitions again.
+// REQUIRES: w.mu is held.
+func (w *lossWatch) copyToNote(l storedLayout) {
+	l.Keys = keyEncoding{}
+	if l.KeyPartitions > 0 && l != w.copied {
+		w.copied = l
+		w.unsaved = true
+	}
 }
 
 // offer notes the topics that get their first output if a prepared batch commits. The process may end before it can save

@@ -35,15 +35,15 @@ func NewPlain(cfg Config) (*sink.Repeating, error) {
 // Refusals implements sink.ScreeningSender. Without a transaction no record can be sent on trial, so only the topics'
 // settings decide. A record that a broker refuses nevertheless fails Send.
 func (p *plain) Refusals(ctx context.Context, out *sink.Output, limit int) ([]sink.Refusal, error) {
-	ctx, cancel := context.WithTimeout(ctx, p.s.cfg.TransactionTimeout)
+	limited, cancel := context.WithTimeout(ctx, p.s.cfg.TransactionTimeout)
 	defer cancel()
-	if err := p.connect(ctx); err != nil {
+	if err := p.connect(limited); err != nil {
 		return nil, err
 	}
 	if err := p.s.watch.Loss(); err != nil {
 		return nil, err
 	}
-	if refused := p.s.checkRecords(ctx, out, max(limit, 1)); len(refused) > 0 {
+	if refused := p.s.checkRecords(limited, out, max(limit, 1)); len(refused) > 0 {
 		return refused.report(limit)
 	}
 	if err := p.s.settleLayouts(ctx, out); err != nil {

@@ -25,6 +25,7 @@ import (
 // The sink builds these requests itself, so it caps their versions. Later versions identify topics by ID instead of by
 // name, add a group to a transaction without AddOffsetsToTxn, and bump the producer epoch after each transaction.
 const (
+	maxFetch           = 12
 	maxOffsetFetch     = 9
 	maxTxnOffsetCommit = 4
 	maxEndTxn          = 4
@@ -32,6 +33,7 @@ const (
 
 func versions() *kversion.Versions {
 	v := kversion.Stable()
+	v.SetMaxKeyVersion(int16(kmsg.Fetch), maxFetch)
 	v.SetMaxKeyVersion(int16(kmsg.OffsetFetch), maxOffsetFetch)
 	v.SetMaxKeyVersion(int16(kmsg.TxnOffsetCommit), maxTxnOffsetCommit)
 	v.SetMaxKeyVersion(int16(kmsg.EndTxn), maxEndTxn)

@@ -54,6 +54,8 @@ type Sink struct {
 	attemptedAt   time.Time       // when the sink last began to check or send a batch: see timestamp
 	unknownPolicy map[string]bool // the topics that warnOfUnknownPolicy has warned of
 
+	placementScans map[placement]*placementScan // see misplacedKeys
+
 	// connected is set once a claim or a batch has succeeded in this run, and sent once a batch has. See denied.
 	connected, sent atomic.Bool
 }
@@ -76,6 +78,7 @@ func newSink(cfg Config) *Sink {
 	s.timeouts = newTimeouts(cfg.TransactionTimeout)
 	s.identities = map[string]sinkport.TopicIdentity{}
 	s.pastRetention = map[string]bool{}
+	s.placementScans = map[placement]*placementScan{}
 	s.unknownPolicy = map[string]bool{}
 	s.watch = newLossWatch(&s.cfg)
 	s.stopWatching = s.watch.start()
@@ -131,7 +134,7 @@ func (s *Sink) claim(ctx context.Context, epoch batch.Epoch) (sink.Progress, err
 		return sink.Progress{}, s.failure(op, err)
 	}
 	id := kgo.TransactionalID(TransactionalID(s.cfg.Pipeline, s.cfg.Sink))
-	if err := s.connect(ctx, kgo.MaxVersions(versions()), id, kgo.TransactionTimeout(s.timeouts.next)); err != nil {
+	if err := s.connect(ctx, id, kgo.TransactionTimeout(s.timeouts.next)); err != nil {
 		return fail("the records' schema", err)
 	}
 	client := s.client
@@ -200,6 +203,7 @@ func (s *Sink) connect(ctx context.Context, opts ...kgo.Opt) error {
 		kgo.MetadataMinAge(metadataMinAge),
 	}
 	client, err := kafkaconn.NewClient(s.cfg.Pipeline, slices.Concat(defaults, s.cfg.Client, s.timeouts.options(), opts, []kgo.Opt{
+		kgo.MaxVersions(versions()),
 		kgo.RequiredAcks(kgo.AllISRAcks()),
 		kgo.ProducerBatchCompression(codecs[s.cfg.Compression]),
 		kgo.ProducerBatchMaxBytes(s.cfg.MaxRecordBytes),
@@ -268,9 +272,7 @@ func (s *Sink) screen(ctx context.Context, out *sink.Output, limit int) (refusal
 	if refused := s.checkRecords(ctx, out, limit); len(refused) > 0 {
 		return refused, nil
 	}
-	settling, cancel := context.WithTimeout(ctx, s.timeouts.current)
-	defer cancel()
-	if err := s.settleLayouts(settling, out); err != nil {
+	if err := s.settleLayouts(ctx, out); err != nil {
 		return nil, err
 	}
 	for {

@@ -2,7 +2,6 @@ package sqlsink
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"path/filepath"
 	"reflect"
@@ -125,7 +124,7 @@ func (t Target[T]) Encode(v T, r *sink.Record) (err error) {
 	if r.Value, err = t.encode(nil, v); err != nil || t.remove == nil || !t.remove(v) {
 		return err
 	}
-	r.Key, err = keyOf(r.Value, t.cfg.Key)
+	r.Key, err = sinkport.KeyObject(r.Value, t.cfg.Key)
 	r.Value = nil
 	return err
 }
@@ -150,25 +149,6 @@ func (t Target[T]) DeleteEncoder() (func(v T, r *sink.Record) error, error) {
 		}
 		return err
 	}, t.err
-}
-
-// keyOf returns a JSON object with only the key's fields of value.
-func keyOf(value []byte, key []string) ([]byte, error) {
-	found := make([]jsonscan.Field, len(key))
-	if err := jsonscan.New(key).Scan(value, found); err != nil {
-		return nil, fmt.Errorf("the value is no JSON object with a key: %w", err)
-	}
-	object := map[string]json.RawMessage{}
-	for i, f := range found {
-		switch f.Kind {
-		case jsonscan.Missing:
-		case jsonscan.String:
-			object[key[i]] = json.RawMessage(`"` + string(f.Raw) + `"`)
-		default:
-			object[key[i]] = f.Raw
-		}
-	}
-	return json.Marshal(object) // it sorts the names
 }
 
 // Open returns the sink of one run. It does not connect.
