@@ -1,0 +1,6 @@
+//go:build !noiceberg
+
+package main
+
+// scripts/try leaves this out, because the Iceberg library takes minutes to compile.
+import _ "github.com/tridentd/tridentd/sink/icebergsink" // the connector iceberg
