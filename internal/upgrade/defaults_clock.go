@@ -6,6 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/watermark"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -34,7 +35,8 @@ func rejectedFutureRows(ctx context.Context, s *Store) (found Finding, _ error) 
 		if !countsThem && source.Time.Zone == nil {
 			continue
 		}
-		hasRejected, err := s.hasRejection(ctx, func(r rejection) bool { return r.source == source.ID && r.kind == plan.RejectFuture })
+		isFuture := func(r *compute.Rejection) bool { return r.Source == source.ID && r.Kind() == plan.RejectFuture }
+		hasRejected, err := s.hasRejection(ctx, isFuture)
 		if err != nil {
 			return found, err
 		}
@@ -61,7 +63,9 @@ func overtakenSides(ctx context.Context, s *Store) (found Finding, _ error) {
 		if since == 0 {
 			continue
 		}
-		isAffected := func(r rejection) bool { return r.source == source.ID && r.kind == plan.RejectLate && r.txid > since }
+		isAffected := func(r *compute.Rejection) bool {
+			return r.Source == source.ID && r.Kind() == plan.RejectLate && r.Txid() > since
+		}
 		hasRejected, err := s.hasRejection(ctx, isAffected)
 		if err != nil {
 			return found, err

@@ -30,14 +30,26 @@ var readingSteps = []step{
 		name: "time-units", version: txstate.Semantics10, examine: inSample(hasUnlikelyMillis),
 		cause: "took integers for milliseconds that are probably seconds or dates",
 	},
+	{
+		name: "field-words", version: txstate.Semantics11, examine: inSample(hasSameWords),
+		cause: "read null for a field whose name has the same words in camel case",
+	},
+	{
+		name: "local-times", version: txstate.Semantics11, examine: movedLocalTimes,
+		cause: "used UTC to convert between times with and without a zone",
+	},
+	{
+		name: "generated-columns", version: txstate.Semantics11, examine: readGeneratedColumns,
+		cause: "read generated columns from the input, as the option compute_generated = false still does",
+	},
 }
 
 // reading is a field that a pipeline uses, in one record.
 type reading struct {
 	plan.UsedField
-	values      []any // the value, or the elements of an array
-	inOtherCase bool
-	inEvent     bool
+	values  []any  // the value, or the elements of an array
+	inData  string // its path as the record spells it
+	inEvent bool
 }
 
 // inSample returns a step that finds the sources whose sample has a field which differs.
@@ -62,23 +74,27 @@ func readingsOf(record object, fields *plan.Fields) (all []reading) {
 		paths = append(paths, f.Path)
 	}
 	for _, f := range fields.Used {
-		v, inOtherCase := find(record, f.Path, paths)
+		v, inData := find(record, f.Path, paths)
 		if v == nil {
 			continue
+		}
+		if described, ok := v.(plan.SchemaField); ok {
+			inData = described.Path
 		}
 		values, isArray := v.([]any)
 		if !isArray {
 			values = []any{v}
 		}
-		all = append(all, reading{UsedField: f, values: values, inOtherCase: inOtherCase, inEvent: fields.InEvents})
+		all = append(all, reading{UsedField: f, values: values, inData: inData, inEvent: fields.InEvents})
 	}
 	return all
 }
 
-// find returns the value that is read for a path today, or nil. wanted has the paths that are read from the same object.
-func find(o object, path string, wanted []string) (_ any, inOtherCase bool) {
+// find returns the value that is read for a path today, or nil, and the path as the object spells it. wanted has the paths
+// that are read from the same object.
+func find(o object, path string, wanted []string) (_ any, inData string) {
 	if v, isExact := o[path]; isExact {
-		return v, false
+		return v, path
 	}
 	first, rest, isNested := strings.Cut(path, ".")
 	var own, inner []string
@@ -91,14 +107,16 @@ func find(o object, path string, wanted []string) (_ any, inOtherCase bool) {
 	}
 	name, _ := names.Match(first, slices.Sorted(maps.Keys(o)), own) // several matches give no value
 	if !isNested {
-		return o[name], name != first
+		return o[name], name
 	}
 	nested, _ := o[name].(object)
-	v, inOtherCase := find(nested, rest, inner)
-	return v, inOtherCase || name != first
+	v, inData := find(nested, rest, inner)
+	return v, name + "." + inData
 }
 
-func hasOtherCase(r reading) bool { return r.inOtherCase }
+func hasOtherCase(r reading) bool { return r.inData != r.Path && names.SameButCase(r.inData, r.Path) }
+
+func hasSameWords(r reading) bool { return !names.SameButCase(r.inData, r.Path) }
 
 func hasShiftedDate(r reading) bool {
 	return r.IsDate && slices.ContainsFunc(r.values, func(v any) bool {

@@ -17,6 +17,7 @@ func TestFieldsThatAreReadDifferentlyAreFound(t *testing.T) {
 		{`"totalAmount" int`, json, `{"id":1,"totalAmount":2}`, ""},
 		{`c int, "C" int`, json, `{"id":1,"C":2}`, ""},
 		{"totalAmount int", csv, "id,totalAmount\n1,2", ""},
+		{"total_amount int", json, `{"id":1,"totalAmount":2}`, "field-words"},
 		{"deleted_at timestamp", json, `{"id":1}`, ""},
 
 		{"c date", json, `{"id":1,"c":"2026-03-01T00:00:00+01:00"}`, "date-offsets"},
@@ -59,4 +60,15 @@ streams:
 	p.put("a", `{"Amount":2}`)
 	p.run(nil)
 	p.expect(always(9), findings{"field-case": {"a"}})
+}
+
+func TestTimesThatMoveToThePipelinesZoneAreFound(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]findings{"2026-03-01T00:30:00+01:00": {"local-times": {"t"}}, "2026-03-01 00:30": nil} {
+		p := newProject(t, "p.sql", `SET timezone = 'Europe/Paris';
+			CREATE TABLE t (id int PRIMARY KEY, at timestamp) WITH (connector = 'file', paths = 'f', format = 'json');`)
+		p.put("f", `{"id":1,"at":"`+text+`"}`)
+		p.run(nil)
+		p.expect(always(10), want)
+	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/op/join"
 	"github.com/tridentd/tridentd/internal/op/updating"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
@@ -115,7 +116,7 @@ type nullSearch struct {
 // affectedBy returns the stored states that may be wrong because an exchange has taken null keys for equal.
 func (s nullSearch) affectedBy(ctx context.Context, e *plan.Exchange) ([]string, error) {
 	if lookup, ok := e.Kind.(*plan.Lookup); ok {
-		hasNull, err := s.anyKey(ctx, lookup.State, plan.HasNull)
+		hasNull, err := anyKey(ctx, s.snap, lookup.State, plan.HasNull)
 		if !hasNull {
 			return nil, err
 		}
@@ -133,6 +134,7 @@ func (s nullSearch) affectedBy(ctx context.Context, e *plan.Exchange) ([]string,
 }
 
 // mayHaveEquated tests a join or a deduplication. If it never retracts its results, they outlast the keys that expire.
+// Such a join always counts. A deduplication counts if its input has null keys, which its expired keys cannot show.
 func (s nullSearch) mayHaveEquated(ctx context.Context, e *plan.Exchange) (bool, error) {
 	own := e.OwnState()
 	op := e.NewOperator()
@@ -143,10 +145,36 @@ func (s nullSearch) mayHaveEquated(ctx context.Context, e *plan.Exchange) (bool,
 		}
 		return s.hasNullsOnBothSides(ctx, e)
 	}
-	if timed, ok := op.(plan.Pageable); join.IsInterval(op) || ok && timed.SetsTimers() && !own.RetractsByNullRule {
+	if join.IsInterval(op) {
 		return true, nil
 	}
-	return s.hasDeduplicatedNulls(ctx, own)
+	if hasNulls, err := s.hasDeduplicatedNulls(ctx, own); hasNulls || err != nil {
+		return hasNulls, err
+	}
+	timed, ok := op.(plan.Pageable)
+	forgets := ok && timed.SetsTimers() && !own.RetractsByNullRule
+	return forgets && s.samplesNullKey(ctx, own), ctx.Err()
+}
+
+// samplesNullKey reports whether the sample of a source before a deduplication has a record whose whole key is null.
+func (s nullSearch) samplesNullKey(ctx context.Context, own *plan.State) bool {
+	sources := plan.SourcesOf(s.Definition.State(own.Schema.Name).Paths)
+	for _, source := range s.Plan.Sources {
+		key := plan.Fields{Used: slices.DeleteFunc(slices.Clone(source.Fields.Used), func(f plan.UsedField) bool {
+			return !slices.ContainsFunc(own.Schema.Key, func(c state.Column) bool { return c.Name == f.Path })
+		})}
+		if !slices.Contains(sources, source.ID) || len(key.Used) < len(own.Schema.Key) { // a computed key is not sampled
+			continue
+		}
+		hasValue := func(r reading) bool { return len(r.values) != 1 || r.values[0] != "" } // an empty cell of CSV can be null
+		lacksKey := func(record object) bool {
+			return record != nil && !slices.ContainsFunc(readingsOf(record, &key), hasValue)
+		}
+		if slices.ContainsFunc(s.sampleOf(ctx, source), lacksKey) {
+			return true
+		}
+	}
+	return false
 }
 
 func (s nullSearch) hasNullsOnBothSides(ctx context.Context, e *plan.Exchange) (bool, error) {
@@ -161,7 +189,7 @@ func (s nullSearch) hasNullsOnBothSides(ctx context.Context, e *plan.Exchange) (
 		}
 		return sides[0] && sides[1]
 	}
-	return s.anyKey(ctx, e.IndexState().Schema.Name, completesBoth)
+	return anyKey(ctx, s.snap, e.IndexState().Schema.Name, completesBoth)
 }
 
 // indexPartAt is the position of the part in a key of package index. Parts 0 and 1 of a join have the rows of its sides.
@@ -223,18 +251,6 @@ func (s nullSearch) hasKey(ctx context.Context, name string, key []byte) (bool, 
 	return isFound, err
 }
 
-// anyKey reports whether test is true for a key of a state.
-func (s nullSearch) anyKey(ctx context.Context, name string, test func(key []byte) bool) (isFound bool, _ error) {
-	_, err := pebblestate.ReadStored(s.snap, name, nil, func(key, _ []byte) bool {
-		isFound = test(key)
-		return !isFound && ctx.Err() == nil
-	})
-	if err != nil {
-		return false, err
-	}
-	return isFound, ctx.Err()
-}
-
 // decodeStep is the step of the records that are rejected before they reach any operator.
 const decodeStep = "decode"
 
@@ -252,8 +268,8 @@ func rememberedRejected(ctx context.Context, s *Store) (found Finding, _ error) 
 			continue
 		}
 		sources := plan.SourcesOf(stored.Paths)
-		hasRejected, err := s.hasRejection(ctx, func(r rejection) bool {
-			return r.kind == plan.RejectBad && r.step != decodeStep && slices.Contains(sources, r.source)
+		hasRejected, err := s.hasRejection(ctx, func(r *compute.Rejection) bool {
+			return r.Kind() == plan.RejectBad && r.Step() != decodeStep && slices.Contains(sources, r.Source)
 		})
 		if err != nil {
 			return found, err

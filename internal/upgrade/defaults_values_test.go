@@ -53,7 +53,7 @@ var nullCases = map[string]nullCase{
 	"interval":        {"a", "join: {with: b, on: {k: k}, within: 1m, as: o NULLS}", 5, 1, true},
 	"lookup":          {"a", "lookup: {state: groups, key: k, kind: inner, as: o NULLS}", 3, 1, false},
 	"first":           {"a", "dedup: {by: [k] NULLS}", 2, 3, false},
-	"first in time":   {"a", "dedup: {by: [k], ttl: 1h NULLS}", 2, 3, true},
+	"first in time":   {"a", "dedup: {by: [k], ttl: 1h NULLS}", 2, 3, false},
 	"last":            {"a", "dedup: {by: [k], keep: last NULLS}", 2, 3, false},
 	"last of changes": {"table", "dedup: {by: [k], keep: last NULLS}", 2, 3, false},
 }
@@ -147,6 +147,15 @@ func TestAStoreWithoutNullKeysIsKept(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestExpiredNullKeysAreFoundInTheInput(t *testing.T) {
+	t.Parallel()
+	c := nullCases["first in time"]
+	p := c.oldStore(t, withNulls+"\n"+`{"id":4,"k":2,"at":"2026-01-02T00:00:00Z"}`)
+	p.text = c.text("")
+	p.run(nil)
+	p.expectTotal("total", c.distinct+1, "null-keys")
 }
 
 func TestEqualNullsAreAnEditOnlyAfterTheUpgrade(t *testing.T) {

@@ -26,3 +26,13 @@ func AllowedTopicLoops(version txstate.Semantics) bool { return predates(version
 func IdleTablesHeldLookups(version txstate.Semantics) bool {
 	return predates(version, txstate.Semantics8)
 }
+
+// IgnoredColumnsOfFiles reports whether Parquet or Avro files with different columns could be read in any order.
+func IgnoredColumnsOfFiles(version txstate.Semantics) bool {
+	return predates(version, txstate.Semantics11)
+}
+
+// IgnoredOrderOfFiles reports whether files were read concurrently even if a result depended on their order.
+func IgnoredOrderOfFiles(version txstate.Semantics) bool {
+	return predates(version, txstate.Semantics10)
+}

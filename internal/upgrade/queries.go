@@ -3,9 +3,12 @@ package upgrade
 import (
 	"context"
 	"slices"
+	"strings"
 
+	"github.com/tridentd/tridentd/internal/base/value"
 	"github.com/tridentd/tridentd/internal/op/failing"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/state"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -16,10 +19,57 @@ func examineQueries(ctx context.Context, s *Store, applied txstate.Semantics) (f
 	}
 	mayHaveFailed := func(query string, ofStream bool) (bool, error) { return s.mayHaveFailed(ctx, query, ofStream) }
 	faults, err := s.Plan.FindFaults(s.Plan, plan.StoredQueries{Definition: s.Definition, Upgraded: applied, MayHaveFailed: mayHaveFailed})
-	for _, f := range faults {
-		findings = append(findings, Finding{Step: f.Step, Cause: f.Cause, Queries: f.Queries, Incomplete: f.Incomplete})
+	if err != nil {
+		return nil, err
 	}
-	return findings, err
+	for _, f := range faults {
+		found := Finding{Step: f.Step, Cause: f.Cause, Queries: f.Queries, Incomplete: f.Incomplete}
+		if f.Recases != nil {
+			if found.KeepsCase, err = s.operatorsWithout(ctx, f.Recases); err != nil {
+				return nil, err
+			}
+		}
+		findings = append(findings, found)
+	}
+	return findings, nil
+}
+
+// operatorsWithout names the stored operators that the pipeline replaces, and whose keys lack some characters.
+func (s *Store) operatorsWithout(ctx context.Context, changes func(rune) bool) (owners []string, _ error) {
+	snap, err := s.DB.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close() //nolint:errcheck // it only reads
+	hasCharacter := func(key []byte) bool {
+		if state.IsIndexKey(key) {
+			key = key[indexPartAt+1:]
+		}
+		for len(key) > 0 {
+			v, rest, err := value.ViewKey(key)
+			if err != nil || strings.ContainsFunc(v.String(), changes) {
+				return err == nil
+			}
+			key = rest
+		}
+		return false
+	}
+	var others []string
+	for _, stored := range s.Schemas {
+		owner := s.Definition.Roles.Owner(stored.Name)
+		if !s.Definition.Roles.IsOperator(owner) || s.Plan.Definition.State(owner) != nil {
+			continue
+		}
+		isFound, err := anyKey(ctx, snap, stored.Name, hasCharacter)
+		if err != nil {
+			return nil, err
+		}
+		owners = append(owners, owner)
+		if isFound {
+			others = append(others, owner)
+		}
+	}
+	return slices.DeleteFunc(owners, func(name string) bool { return slices.Contains(others, name) }), nil
 }
 
 // mayHaveFailed reports whether a query has a failing row, or may have skipped one.

@@ -13,6 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/internal/op/cdc"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -74,7 +75,7 @@ func rejectedTombstones(ctx context.Context, s *Store) (found Finding, _ error) 
 		if was == nil || !plan.ChecksKeys(is) || plan.ChecksKeys(*was) || was.Setting(plan.DeclaredKeys) != "" {
 			continue
 		}
-		hasRejected, err := s.hasRejection(ctx, func(r rejection) bool { return r.source == is.Name && r.isTombstone })
+		hasRejected, err := s.hasRejection(ctx, func(r *compute.Rejection) bool { return r.Source == is.Name && r.IsTombstone() })
 		if err != nil {
 			return found, err
 		}

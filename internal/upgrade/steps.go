@@ -7,4 +7,5 @@ var steps = slices.Concat(
 	valueSteps, sourceSteps, initialSteps, stateSteps, sinkSteps, sinkDefaultSteps, decodingSteps, clockSteps, retentionSteps,
 	avroSteps,
 	readingSteps,
+	csvSteps,
 )

@@ -1,6 +1,8 @@
 package upgrade
 
 import (
+	"context"
+
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/plan"
@@ -26,4 +28,16 @@ func (s *Store) refusal(cause error, advice phrase.Phrase) *batch.Error {
 func checkLocal(snap *pebblestate.Snapshot, name string) error {
 	_, err := pebblestate.ReadStored(snap, name, nil, func(_, _ []byte) bool { return false })
 	return err
+}
+
+// anyKey reports whether test is true for a key of a state.
+func anyKey(ctx context.Context, snap *pebblestate.Snapshot, name string, test func(key []byte) bool) (isFound bool, _ error) {
+	_, err := pebblestate.ReadStored(snap, name, nil, func(key, _ []byte) bool {
+		isFound = test(key)
+		return !isFound && ctx.Err() == nil
+	})
+	if err != nil {
+		return false, err
+	}
+	return isFound, ctx.Err()
 }

@@ -43,7 +43,7 @@ type Store struct {
 	// Plan is the user's pipeline, compiled as for a new store but with the store's adopted types. It may have been edited.
 	Plan *plan.Plan
 
-	samples map[string][]object // see sampleOf
+	samples map[string]sample // see sampleOf
 }
 
 // Finding names the stored results that today's rules compute differently, or may. The names are those of the stored
@@ -63,6 +63,8 @@ type Finding struct {
 	Queries []string
 	// Incomplete names those of Queries that may lack rows. They cannot be read until the store is upgraded.
 	Incomplete []string
+	// KeepsCase is as in plan.Outdated.
+	KeepsCase []string
 	// Sinks have written their rows differently.
 	Sinks []string
 	// Retimed are states whose rows are right, and only need new timers. Nothing that is computed from them is affected.

@@ -57,10 +57,19 @@ func (a *assessor) assessReopening() {
 }
 
 // loseReopened adds a loss for each sink that appends the closed windows of a stored state, which gets a new source, and
-// for each state that keeps what it has computed from them.
+// for each state that keeps what it has computed from them. The state itself has one if it counts distinct values, because
+// it forgets those when their window closes.
 func (a *assessor) loseReopened(was *plan.StateDefinition, source string) {
 	if !slices.ContainsFunc(a.streamsOf(was), a.Facts.HasRead) {
 		return
+	}
+	name := a.Resolution.NewName(was.Schema.Name)
+	if a.Is.Companion(name, plan.RoleSeen) != nil || a.Is.Companion(name, plan.RoleSpans) != nil {
+		text := fmt.Sprintf("may count a distinct value twice, because it has forgotten those of its closed windows, "+
+			"and earlier rows of %s would open them again; to avoid that, rebuild it", source)
+		for _, s := range a.subjectsOf(a.Is, []string{name}) {
+			a.loseResults(Loss{Subject: s, What: Repeated, Text: text}, name)
+		}
 	}
 	for _, h := range a.Is.Holders {
 		if a.Resolution.OldName(h.State) != was.Schema.Name || !slices.Contains(h.Clocks, source) {

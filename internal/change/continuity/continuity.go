@@ -29,8 +29,8 @@ type Comparer struct {
 	logical json.RawMessage
 	sources map[string]string
 	last    *comparison
-	// unjoined is like last, with version.ignoresJoins. It is computed when it is first needed.
-	unjoined func() *comparison
+	// These are like last, but ignore joins or case rules. Each is computed when it is first needed.
+	unjoined, uncased func() *comparison
 }
 
 // Continue implements plan.OperatorComparer.
@@ -46,23 +46,45 @@ func (c *Comparer) Continue(
 		}
 		c.logical = logical
 		c.sources = maps.Clone(sources)
-		c.last = compare(was, c.Plan, sources, false)
-		c.unjoined = sync.OnceValue(func() *comparison { return compare(was, c.Plan, c.sources, true) })
+		c.last = compare(was, c.Plan, sources, ignored{})
+		c.unjoined = sync.OnceValue(func() *comparison { return compare(was, c.Plan, c.sources, ignored{joins: true}) })
+		c.uncased = sync.OnceValue(func() *comparison { return compare(was, c.Plan, c.sources, ignored{caseRules: true}) })
 	}
 	was, is := c.last.was.operators[old], c.last.is.operators[name]
 	if hasOtherJoins {
 		return c.unjoined().operators(was, is)
 	}
-	return c.last.operators(was, is)
+	if k, ok := c.last.operators(was, is); ok {
+		return k, true
+	}
+	k, ok := c.uncased().operators(was, is)
+	k.Changes = append(k.Changes, "it has other case rules")
+	k.HasOtherCase = true
+	k.SameInput = false
+	return k, ok
+}
+
+// ignored says what the terms of a comparison leave out.
+type ignored struct {
+	// joins gives a column the same term before and after a join or a lookup.
+	joins bool
+	// caseRules gives a column the same term under any lc_ctype if its outermost call is a function such as lower. Only
+	// then do its stored values show whether the rules matter: those of md5(lower(x)) do not.
+	caseRules bool
 }
 
 // comparison has the two versions of a pipeline.
 type comparison struct{ was, is *version }
 
-func compare(was, is *rel.Plan, sources map[string]string, ignoresJoins bool) *comparison {
+func compare(was, is *rel.Plan, sources map[string]string, ignores ignored) *comparison {
 	c := &comparison{was: newVersion(was, sources), is: newVersion(is, nil)}
-	c.was.ignoresJoins = ignoresJoins
-	c.is.ignoresJoins = ignoresJoins
+	if ignores.caseRules {
+		exact := compare(was, is, sources, ignored{})
+		c.was.withCaseRules = exact.was
+		c.is.withCaseRules = exact.is
+	}
+	c.was.ignores = ignores
+	c.is.ignores = ignores
 	for _, f := range sortedFields(c.is.declared) {
 		before, isKnown := c.was.declared[f]
 		after := c.is.declared[f]

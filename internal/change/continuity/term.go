@@ -94,6 +94,10 @@ func (v *version) expr(e *scalar.Expr) term {
 		return v.columns[e.Column]
 	case e.Op == scalar.Constant:
 		return constant(e.Value.Value)
+	case v.ignores.caseRules && sqlfunc.CaseMappingOf(e) != "":
+		return combine("case "+string(sqlfunc.CaseMappingOf(e)), v.withCaseRules.exprs(e.Args)...)
+	case v.ignores.caseRules:
+		return v.withCaseRules.expr(e)
 	case e.Op == scalar.Convert && e.Type.Kind == vec.Decimal && e.Args[0].Type.Kind == vec.Int:
 		return v.expr(e.Args[0])
 	}

@@ -18,8 +18,9 @@ type version struct {
 	deriver   rel.Deriver
 	operators map[string]rel.Operator // by the names of their states
 	renamed   map[string]string       // the new names of sources
-	// ignoresJoins gives a column the same term before and after a join or a lookup.
-	ignoresJoins bool
+	ignores   ignored
+	// withCaseRules has the exact terms of the same plan. It is set only with ignored.caseRules.
+	withCaseRules *version
 
 	fieldOf  map[rel.ColumnID]field        // the columns of sources and tables, before and after their conversion
 	declared map[field]sqlfunc.Declaration // only for those that a query reads
@@ -142,11 +143,11 @@ func (v *version) describe() {
 	}
 }
 
-// fieldTerm leaves out the source, so that a key stays the same when a union gains a part. With ignoresJoins, only the
+// fieldTerm leaves out the source, so that a key stays the same when a union gains a part. With ignored.joins, only the
 // source tells the sides of a join apart.
 func (v *version) fieldTerm(f field) term {
 	t := combine("field " + f.name)
-	if v.ignoresJoins {
+	if v.ignores.joins {
 		t = combine(f.String())
 	}
 	t.fields[f] = true
@@ -309,7 +310,7 @@ func (v *version) describeResults(op rel.Operator) {
 			v.columns[c.ID] = v.carried(op, i)
 		}
 	case *rel.Join:
-		if v.ignoresJoins && len(op.Inputs) == 2 && !v.shareSource(op.Inputs[0], op.Inputs[1]) {
+		if v.ignores.joins && len(op.Inputs) == 2 && !v.shareSource(op.Inputs[0], op.Inputs[1]) {
 			for _, in := range op.Inputs {
 				for _, i := range op.Carried(in.Side) {
 					v.columns[op.Fields[i].ID] = v.columns[in.Fields[i]]
@@ -318,7 +319,7 @@ func (v *version) describeResults(op rel.Operator) {
 		}
 	case *rel.StateLookup:
 		for _, i := range op.Carried(0) {
-			if (!op.AsOf() || v.ignoresJoins) && len(op.Inputs) == 1 { // an added lookup leaves the keys of later operators as they are
+			if (!op.AsOf() || v.ignores.joins) && len(op.Inputs) == 1 { // an added lookup leaves the keys of later operators as they are
 				v.columns[op.Fields[i].ID] = v.columns[op.Inputs[0].Fields[i]]
 			}
 		}

@@ -23,6 +23,7 @@ import (
 	"github.com/tridentd/tridentd/internal/change/plandiff"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
+	"github.com/tridentd/tridentd/internal/runtime/outbox"
 	"github.com/tridentd/tridentd/internal/upgrade/misread"
 )
 
@@ -52,6 +53,8 @@ type Decision struct {
 	Incomplete []string
 	// Given has the output that each sink has received. It is indexed like plan.Plan.Sinks.
 	Given []compute.Given
+	// Marks lists the progress values that each destination may have, because rows can wait for a paced sink.
+	Marks []outbox.Marks
 	// SinkHistories is plan.History.SinkHistories after the change.
 	SinkHistories map[string]plan.SinkHistory
 
@@ -79,7 +82,7 @@ func (q Request) decide(f *Facts, p *plan.Plan) (*Decision, error) {
 	if err := f.CheckRevision(p); err != nil {
 		return nil, err
 	}
-	p, err := f.WithTypes(p)
+	p, err := f.Adapt(p)
 	if err != nil {
 		return nil, err
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/inbox"
+	"github.com/tridentd/tridentd/internal/runtime/outbox"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/state"
 )
@@ -42,6 +43,10 @@ func (f *Facts) slotWarnings(p *plan.Plan) ([]string, error) {
 
 func (f *Facts) given(p *plan.Plan) ([]compute.Given, error) {
 	return compute.LoadGiven(f.ctx, p, f.db)
+}
+
+func (f *Facts) marks(p *plan.Plan, given []compute.Given) ([]outbox.Marks, error) {
+	return outbox.MarksOfSinks(f.ctx, f.db, p, given)
 }
 
 // isInSlots reports whether the slots of a cluster have the rows of the store.

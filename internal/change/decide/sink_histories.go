@@ -10,10 +10,13 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 )
 
-// followSinks loads d.Given, and computes d.SinkHistories as they will be after the migration.
+// followSinks loads d.Given and d.Marks, and computes d.SinkHistories as they will be after the migration.
 func (d *Decision) followSinks(f *Facts) (err error) {
 	c := d.Change
 	if d.Given, err = f.given(c.Plan); err != nil {
+		return err
+	}
+	if d.Marks, err = f.marks(c.Plan, d.Given); err != nil {
 		return err
 	}
 	d.SinkHistories = map[string]plan.SinkHistory{}

@@ -39,7 +39,7 @@ func (d *Decision) describeSinks() {
 		case i >= 0:
 			text = "the next batch writes its rows, and deletes those that it should not have"
 		case slices.ContainsFunc(states, d.Fills):
-			text = "it is not corrected: what it has written stays, including rows that are now wrong"
+			text = "it is not corrected: what it has written stays, including any rows that are now wrong"
 		case slices.ContainsFunc(states, isAccepted):
 			text += ", and the edit applies to its later output"
 		}

@@ -9,14 +9,28 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/upgrade"
 	"github.com/tridentd/tridentd/state"
 )
 
-// WithTypes returns p with the types and views that the store has taken from its database, unless p has its own already.
-// Call it before applying any plan.Choices.
-func (f *Facts) WithTypes(p *plan.Plan) (*plan.Plan, error) { return withStoredTypes(f.stored, p) }
+// Adapt returns p as it runs on the store. It applies the types and views that the store has taken from its database,
+// unless p has its own already, and then the choices that an upgrade has left. Call it before applying any other
+// plan.Choices.
+func (f *Facts) Adapt(p *plan.Plan) (*plan.Plan, error) {
+	p, err := withStoredTypes(f.stored, p)
+	if err != nil || !f.hasRun() {
+		return p, err
+	}
+	choices := p.Choices
+	choices.KeptDefaults = upgrade.KeptDefaults(f.stored, p)
+	choices.PresumedColumns = upgrade.PresumedColumns(f.stored, &f.Head, p)
+	if choices.Equal(p.Choices) {
+		return p, nil
+	}
+	return p.Compile(choices)
+}
 
-// TypesOn is Facts.WithTypes for a store. p may be nil.
+// TypesOn is like Facts.Adapt for a store, but applies only the types and views. p may be nil.
 func TypesOn(ctx context.Context, db Reader, p *plan.Plan) (*plan.Plan, error) {
 	if p == nil || !awaitsTypes(p) {
 		return p, nil
@@ -30,7 +44,7 @@ func TypesOn(ctx context.Context, db Reader, p *plan.Plan) (*plan.Plan, error) {
 
 func awaitsTypes(p *plan.Plan) bool { return p.Following.Retype != nil && p.Following.Written == nil }
 
-// withStoredTypes implements WithTypes. stored is a result of readDefinition.
+// withStoredTypes applies the types and views of a store. stored is a result of readDefinition.
 func withStoredTypes(stored *plan.Definition, p *plan.Plan) (*plan.Plan, error) {
 	if stored == nil || !awaitsTypes(p) {
 		return p, nil
@@ -52,7 +66,7 @@ func withStoredTypes(stored *plan.Definition, p *plan.Plan) (*plan.Plan, error) 
 	return p, nil
 }
 
-// withImport is WithTypes for a pipeline that follows views.
+// withImport is withStoredTypes for a pipeline that follows views.
 func withImport(p *plan.Plan, was *plan.Definition, adopted []receiver.Adoption) (*plan.Plan, error) {
 	if was.Import == nil { // p has no views, so a migration would drop those of the store
 		return nil, batch.NewError(batch.Permanent, batch.CodePlanChanged, "open",

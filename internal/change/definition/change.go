@@ -31,7 +31,8 @@ type Change struct {
 	// Survey is nil if the sources cannot be contacted. Their input is then assumed to be complete.
 	Survey Survey
 
-	history history
+	history        history
+	keptEmptyTexts []string // see plan.Choices.KeptEmptyTexts
 }
 
 // ChangeTo returns the change from the store's pipeline to p.
@@ -46,6 +47,9 @@ func (f *Facts) ChangeTo(p *plan.Plan) (*Change, error) {
 	c.markOutdated()
 	if err := c.readHistory(f); err != nil {
 		return nil, err
+	}
+	if f.hasRun() && !c.Was.IsInferred {
+		c.keptEmptyTexts = upgrade.KeptEmptyTexts(&c.Was, p, c.history.read)
 	}
 	c.addReturningSources()
 	if !p.InSQL {
@@ -92,7 +96,7 @@ func (f *Facts) Unmigrated(p *plan.Plan) (*Change, *plandiff.Resolution, error) 
 	if f.Head.Txid == 0 {
 		return nil, nil, nil
 	}
-	p, err := f.WithTypes(p)
+	p, err := f.Adapt(p)
 	if err != nil {
 		return nil, nil, err
 	}

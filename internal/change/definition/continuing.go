@@ -29,7 +29,7 @@ func PlanOn(ctx context.Context, db Reader, p *plan.Plan, log hclog.Logger) (*pl
 
 // Continuing is like PlanToRun, but does not select the input copies. A migration selects them itself.
 func (f *Facts) Continuing(p *plan.Plan, log hclog.Logger) (*plan.Plan, error) {
-	p, err := f.WithTypes(p)
+	p, err := f.Adapt(p)
 	if err != nil {
 		return nil, err
 	}

@@ -42,6 +42,8 @@ func Of(p *plan.Plan) plan.Definition {
 	d := p.Define(schemas)
 	d.Logical, d.Producers = p.Logical, producers
 	d.Replicas = plan.ReplicasOf(p)
+	d.KeptDefaults = p.Choices.KeptDefaults
+	d.PresumedColumns = p.Choices.PresumedColumns
 	markPartitionColumns(&d, p)
 	if !p.InSQL {
 		markComplete(&d, p)
@@ -86,6 +88,8 @@ func Defines(encoded []byte, p *plan.Plan) bool {
 	d.UnicodeCase = was.UnicodeCase
 	d.Collation = was.Collation
 	d.SinkForms = was.SinkForms
+	d.KeptDefaults = was.KeptDefaults
+	d.PresumedColumns = was.PresumedColumns
 	d.ShadowedColumns = was.ShadowedColumns
 	d.KeyedTables = was.KeyedTables
 	if was.RecordVersions == nil {
@@ -97,7 +101,7 @@ func Defines(encoded []byte, p *plan.Plan) bool {
 	d.KeptKeys = was.KeptKeys
 	for i, source := range d.Sources {
 		old := sourceIn(&was, source.Name)
-		isNew := func(s plan.Setting) bool { return s.Optional && old.Setting(s.Name) == "" }
+		isNew := func(s plan.Setting) bool { return old.Setting(s.Name) == "" && plandiff.MayOmit(&was, s) }
 		d.Sources[i].Settings = slices.DeleteFunc(slices.Clone(source.Settings), isNew)
 	}
 	for i := range d.States {
@@ -223,6 +227,9 @@ func Adopt(ctx context.Context, db Store, a Adoption) ([]state.Schema, error) {
 	}
 	if a.Replaying || txid == 0 { // before the first commit, a change has nothing to invalidate
 		return schemas, db.SetPlan(ctx, now)
+	}
+	if err := c.CheckWaitingOutput(ctx, db); err != nil {
+		return nil, err
 	}
 	r, err := c.resolveAlone(f)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/change/plandiff"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/upgrade"
 	"github.com/tridentd/tridentd/txstate"
 )
 
@@ -76,6 +77,7 @@ func (c *Change) After(t *Transition) plan.Definition {
 		RemovedViews:    c.RemovedViews(t.Stays),
 		Retired:         c.retired(t.Stays, t.Sources, t.Txid),
 		RemovedSettings: c.removedSettings(t),
+		RemovedTables:   c.removedTables(),
 		IncompleteViews: t.Incomplete,
 		Marks:           OfKeptRows(t, was.Marks),
 		Unrepeatable:    OfKeptRows(t, was.Unrepeatable),
@@ -106,6 +108,21 @@ func (c *Change) removedSettings(t *Transition) map[string]plan.OperatorSettings
 	all = OfKeptRows(t, all)
 	maps.DeleteFunc(all, func(name string, _ plan.OperatorSettings) bool { return c.Is.State(name) != nil })
 	return all
+}
+
+// removedTables returns plan.History.RemovedTables after the change.
+func (c *Change) removedTables() []string {
+	if !c.Plan.InSQL {
+		return nil
+	}
+	names := slices.Clone(c.Was.RemovedTables)
+	for _, table := range c.Was.Sources {
+		if !upgrade.KeepsEmptyTexts(table) {
+			names = append(names, table.Name)
+		}
+	}
+	names = slices.DeleteFunc(names, func(name string) bool { return sourceIn(&c.Is, name).Name != "" })
+	return slices.Compact(slices.Sorted(slices.Values(names)))
 }
 
 // addResults adds the results of a fill to a history.

@@ -16,7 +16,7 @@ import (
 
 // queriesOn returns the plan in which each SQL query that has not changed keeps the plan that the store has for it.
 func queriesOn(f *Facts, p *plan.Plan, log hclog.Logger) (*plan.Plan, error) {
-	if len(p.QueryHistory) == 0 {
+	if !p.InSQL {
 		return p, nil
 	}
 	c, err := f.ChangeTo(p)
@@ -41,6 +41,7 @@ func (c *Change) keepingQueries(rebuilt []string) (*plan.Plan, error) {
 	})
 	choices.QueryPlans = c.withEditedStreams(choices.QueryPlans)
 	choices.Joins = c.joinLayout(rebuilt)
+	choices.KeptEmptyTexts = c.keptEmptyTexts
 	choices.Separate = slices.DeleteFunc(slices.Clone(c.Was.Separate), func(name string) bool {
 		return slices.Contains(rebuilt, name)
 	})

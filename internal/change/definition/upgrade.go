@@ -25,7 +25,7 @@ func (f *Facts) Findings(p *plan.Plan) ([]upgrade.Finding, error) {
 	if f.isExamined || !f.hasRun() || f.shared().Upgraded >= txstate.CurrentSemantics {
 		return f.findings, nil
 	}
-	p, err := f.WithTypes(p)
+	p, err := f.Adapt(p)
 	if err != nil {
 		return nil, err
 	}
@@ -101,6 +101,7 @@ func (c *Change) markOutdated() {
 			mark(name, found.Cause)
 		}
 		o.Sinks = append(o.Sinks, found.Sinks...)
+		o.KeepsCase = append(o.KeepsCase, found.KeepsCase...)
 	}
 	for _, query := range slices.Sorted(maps.Keys(o.Queries)) {
 		for _, name := range c.statesOfFaulty(query) {

@@ -137,6 +137,9 @@ func Apply(ctx context.Context, db *pebblestate.DB, m Edits) (txstate.Entry, err
 		Plan: m.Plan, Drop: m.Drop, Rename: m.Rename, Sources: m.Sources, Schemas: m.Schemas, Positions: positions,
 		Beneath: m.Beneath,
 	}
+	if err := f.addLateRows(e.Txid); err != nil {
+		return e, err
+	}
 	if err := f.complete(&migration); err != nil {
 		return e, err
 	}

@@ -45,7 +45,7 @@ func storeWithTimes(t *testing.T, source string, times []int64) (*pebblestate.DB
 	if err := store.Archive(t.Context(), entries); err != nil {
 		t.Fatal(err)
 	}
-	if err := store.Restore(t.Context(), current); err != nil {
+	if err := store.SetCurrent(t.Context(), current); err != nil {
 		t.Fatal(err)
 	}
 	return db, current

@@ -53,7 +53,7 @@ func beforeEdit(ctx context.Context, p *plan.Plan, db *pebblestate.DB) *plan.Pla
 	if err != nil {
 		return nil
 	}
-	if previous, err = facts.WithTypes(previous); err != nil {
+	if previous, err = facts.Adapt(previous); err != nil {
 		return nil
 	}
 	return previous

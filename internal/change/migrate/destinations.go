@@ -18,6 +18,7 @@ import (
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/deliver"
+	"github.com/tridentd/tridentd/internal/runtime/outbox"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -83,13 +84,17 @@ func checkAddresses(ctx context.Context, p *plan.Plan, db *pebblestate.DB, edite
 	if err != nil {
 		return err
 	}
+	marks, err := outbox.MarksOfSinks(ctx, db, p, given)
+	if err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(ctx, addressesLimit)
 	defer cancel()
 	for i, s := range p.Sinks {
 		if !p.SinkTraits[s.Name].OnServer || slices.ContainsFunc(edited, func(e deliver.Edit) bool { return e.Sink.Name == s.Name }) {
 			continue
 		}
-		e := deliver.Edit{Plan: p, Sink: s, Given: given[i], History: stored.SinkHistories[s.Name]}
+		e := deliver.Edit{Plan: p, Sink: s, Given: given[i], Marks: marks[i], History: stored.SinkHistories[s.Name]}
 		if err := sinkRefusal(s.Name, e.CheckProgress(ctx)); err != nil && batch.KindOf(err) == batch.Permanent {
 			return err
 		}
@@ -99,6 +104,11 @@ func checkAddresses(ctx context.Context, p *plan.Plan, db *pebblestate.DB, edite
 
 // checkDestinations refuses a migration after which a sink would stop the pipeline. No batch may run.
 func (m *migration) checkDestinations(ctx context.Context, r *resolution) error {
+	if err := r.Change.CheckWaitingOutput(ctx, m.db); batch.CodeOf(err) == batch.CodePlanChanged {
+		return cmdline.UsageError(err)
+	} else if err != nil {
+		return err
+	}
 	head, err := m.db.Store().Load(ctx)
 	if err != nil {
 		return err
@@ -195,7 +205,7 @@ func (r *resolution) editedSinks(also []string) (all []deliver.Edit) {
 		if r.followsAdoption(s.Name) {
 			continue
 		}
-		e := deliver.Edit{Plan: c.Plan, Sink: s, Given: r.Given[i], History: r.SinkHistories[s.Name]}
+		e := deliver.Edit{Plan: c.Plan, Sink: s, Given: r.Given[i], Marks: r.Marks[i], History: r.SinkHistories[s.Name]}
 		e.Columns = changedColumns(&c.Was, &c.Is, s.Name)
 		retyped := slices.ContainsFunc(e.Columns, func(c sinkport.Column) bool { return c.Retyped })
 		differs := slices.ContainsFunc(flows, func(d plandiff.FlowDifference) bool {

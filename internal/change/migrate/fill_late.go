@@ -4,13 +4,15 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/change/definition"
+	"github.com/tridentd/tridentd/internal/runtime/compute"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/txstate"
 )
 
-// A row can be late in a fill although the recorded batch has counted it. Only a batch can record a rejected row, so the
-// migration reports how many there are.
+// A row can be late in a fill although the recorded batch has counted it. The migration adds such rows to the rejected
+// rows of the store, and reports how many there are.
 
 // countLateRows returns a counter of the rows that a replay with the given options rejects as late.
 func countLateRows(o *replay.Options) *atomic.Int64 {
@@ -27,9 +29,32 @@ func countLateRows(o *replay.Options) *atomic.Int64 {
 
 func (f *filling) warnOfLateRows(count int64) {
 	if count > 0 {
-		f.r.Warn("the fill of %s has left out late rows (%d), and does not add them to the rejected rows; "+
+		f.r.Warn("the fill of %s has left out late rows (%d), which are in _rejected; "+
 			"to count them, raise the lateness of their source and rebuild", f.subject(), count)
 	}
+}
+
+// addLateRows adds the late rows of the replay to compute.RejectedState, as rejected by the given txid. It leaves the state
+// alone if that has all of them.
+func (f *switchRows) addLateRows(txid batch.Txid) error {
+	replayed, isUsed := f.staged[f.Replayed]
+	if !isUsed { // no state gets rows from a replay
+		return nil
+	}
+	stored := f.was.Scan(f.ctx, compute.RejectedState, nil, nil)
+	added := compute.UnreportedLateRows(replayed.Scan(f.ctx, compute.RejectedState, nil, nil), stored, txid)
+	isAny, err := isNotEmpty(added)
+	if isAny {
+		f.fill(compute.RejectedSchema(), concat(stored, added))
+	}
+	return err
+}
+
+func isNotEmpty(source rows) (bool, error) {
+	for _, err := range source {
+		return err == nil, err
+	}
+	return false, nil
 }
 
 // clearCutoffs records that the deduplications and joins which start without rows have forgotten nothing. Without a cutoff,

@@ -56,6 +56,8 @@ func (f *filling) newReplay(ctx context.Context) (*pebblestate.DB, step, error) 
 	late := countLateRows(&o)
 	limited, e := *f.Plan, &f.edits
 	limited.Memory = f.env.Memory.Limit
+	limited.IsFill = true
+	limited.RejectedRetention = 0 // switchRows.addLateRows needs all late rows
 	// The ledger can have batches on which another view has run away.
 	limited.Skipped = f.skippedExchanges(runaway.Dispensable(f.Plan, f.r.Filled)...)
 	for _, name := range slices.Concat(f.Plan.UnneededCalls(scope.filled), f.Plan.OperatorsOutside(&f.r.Change.Is, scope.needed)) {
@@ -69,7 +71,7 @@ func (f *filling) newReplay(ctx context.Context) (*pebblestate.DB, step, error) 
 	if err != nil {
 		return nil, nil, f.explainReplay(err)
 	}
-	filler.AcceptsPartlyLate = f.r.Upgrades() // the stored rows have the same gaps
+	filler.AcceptsLate = f.r.Upgrades() // the earlier release has lost or miscounted the same rows
 	if filler.Unpaced, err = f.newlyLookedUp(ctx); err != nil {
 		return nil, nil, err
 	}

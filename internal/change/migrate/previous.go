@@ -90,7 +90,7 @@ func compileStored(facts *decide.Facts, p *plan.Plan, script plan.Script) (*plan
 	if err := checkReadsAlike(previous, p); err != nil {
 		return nil, err
 	}
-	if previous, err = facts.WithTypes(previous); err != nil {
+	if previous, err = facts.Adapt(previous); err != nil {
 		return nil, err
 	}
 	if differs, err := facts.Differs(previous); differs || err != nil {

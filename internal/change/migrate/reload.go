@@ -256,6 +256,9 @@ func (c *Reload) decisionHolds(ctx context.Context) bool {
 	if len(r.Resends) > 0 || len(r.editedSinks(c.Reconnected)) > 0 || layoutOf(c.DB) != c.layout {
 		return false
 	}
+	if r.Change.CheckWaitingOutput(ctx, c.DB) != nil {
+		return false
+	}
 	now, err := decide.Read(ctx, c.DB, nil)
 	return err == nil && !r.HasNewFailures(now)
 }

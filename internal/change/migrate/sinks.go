@@ -124,7 +124,7 @@ func (t *Target) reportSinks(r *plandiff.Resolution) {
 		states := slices.DeleteFunc(slices.Sorted(slices.Values(t.Plan.Report.SinkStates[s.Name])), isKept)
 		if len(states) > 0 && !r.Resent(s.Name) {
 			t.warnf("sink %s is downstream of %s and is not corrected: what it has written stays, including "+
-				"rows that are now wrong or deleted. Correct its destination yourself, or start over: empty the "+
+				"any rows that are now wrong or deleted. Correct its destination yourself, or start over: empty the "+
 				"destinations of all sinks, move %s away and %s, which reads what the sources still hold",
 				s.Name, phrase.Names(states), t.Dir, cmdline.Run.With(cmdline.Fresh).Run())
 		}

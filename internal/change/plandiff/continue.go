@@ -71,7 +71,7 @@ func (r *resolver) continuation(old, name string, hasOtherJoins bool) (_ *Contin
 		return nil, false
 	}
 	c, ok := r.is.Operators.Continue(r.was.Logical, r.d.Sources, old, name, hasOtherJoins)
-	if !ok {
+	if !ok || c.HasOtherCase && !slices.Contains(r.was.Outdated.KeepsCase, old) {
 		return nil, false
 	}
 	k := &Continuation{

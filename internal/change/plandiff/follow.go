@@ -317,26 +317,6 @@ func (r *resolver) hideFollowers() {
 	})
 }
 
-// retimed lists the sources that must continue with the event times that the fill computes. These are the sources that
-// feed a rebuilt state, and whose setting time or whose input has changed.
-func (r *resolver) retimed() (sources []string) {
-	for _, p := range r.is.Sources {
-		was := part(r.was.Sources, p.Name)
-		if was == nil {
-			continue
-		}
-		from, to := setting(was, "input"), setting(&p, "input")
-		changed := settingText(was, "time") != settingText(&p, "time") || from.Value != to.Value && !sameList(from, to)
-		rereads := func(s plan.StateDefinition) bool {
-			return len(pathsFrom(s.Paths, p.Name)) > 0 && r.remade(s.Schema.Name)
-		}
-		if changed && slices.ContainsFunc(r.is.States, rereads) {
-			sources = append(sources, p.Name)
-		}
-	}
-	return sources
-}
-
 // renamedIn returns a copy of steps in which each lookup of a renamed state has the new name.
 func (r *resolver) renamedIn(steps []string) []string {
 	steps = slices.Clone(steps)

@@ -31,3 +31,10 @@ func TestAnotherColumnTypeIsMarked(t *testing.T) {
 		t.Errorf("got %+v", all)
 	}
 }
+
+func TestASinkThatEndsAKeptDefaultHasOtherResults(t *testing.T) {
+	old := plan.Definition{KeptDefaults: []plan.KeptDefault{{Sink: "lake", What: plan.KeptTypes}}}
+	if !SameResults(old, old) || SameResults(old, plan.Definition{}) {
+		t.Error("only a definition with the same defaults may replay the batches")
+	}
+}

@@ -109,6 +109,9 @@ func (r *resolver) compareSinks() {
 			d.Means = "the new one will get only the windows that the pipeline still has"
 		case moved:
 			continue
+		case was != nil && was.Upserts && s.Upserts && r.was.SinkForms[s.Name].HasLocalKey != r.is.SinkForms[s.Name].HasLocalKey:
+			d.Aspect = "the times in its keys gain or lose their Z, so the rows that it has written cannot be replaced or deleted"
+			d.Means = "they will stay; to avoid that, give the sink a new name and a new destination"
 		case changed && s.State == "":
 			d.IsOfUpgrade = isOutdated
 			d.Aspect = "its query has changed, and it appends its rows"

@@ -80,6 +80,9 @@ func ParseDecoder(setting string, columns []string) Decoder {
 	return d
 }
 
+// IsCSV reports whether the values of the records are in CSV.
+func (d Decoder) IsCSV() bool { return d.Format == "csv" || strings.HasPrefix(d.Format, "csv ") }
+
 // IsAvroWithIDs reports whether the records are in Avro, and have the IDs of a schema registry.
 func (d Decoder) IsAvroWithIDs() bool {
 	return strings.HasPrefix(d.Format, "avro ") && strings.Contains(d.Format, registryMark)

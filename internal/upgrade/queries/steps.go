@@ -41,6 +41,9 @@ func FindFaults(p *plan.Plan, store plan.StoredQueries) (faults []plan.QueryFaul
 				fault.Incomplete = append(fault.Incomplete, q.stored.Name)
 			}
 		}
+		if s.name == asciiCase {
+			fault.Recases = recasedBy(qs.all)
+		}
 		if len(found) > 0 {
 			faults = append(faults, fault)
 		}
@@ -60,7 +63,7 @@ var steps = []step{
 	queryStep("hstore-json", "converted an hstore to a JSON string", has(plan.HstoreAsJSON)),
 	queryStep("overloads", "called a built-in function although another one fits better", has(plan.PreferredOverload)),
 	queryStep("parsed-casts", "did not check a text that is cast to hstore or a composite type", has(plan.ParsedCast)),
-	queryStep("ascii-case", "gave only A to Z a case, as SET lc_ctype = 'C' still does", hadOnlyASCIICase),
+	queryStep(asciiCase, "gave only A to Z a case, as SET lc_ctype = 'C' still does", hadOnlyASCIICase),
 	queryStep("icu-case", "applied the case rules of the C library under a collation of ICU", lacks(sqlfunc.FollowsICU)),
 	{"equal-results", txstate.Semantics10, "gave the query another digest", keepEqualResults},
 	queryStep("rebound-queries", "may have read the query differently", mayBeRebound),
@@ -108,11 +111,6 @@ func lacks(isNode func(*scalar.Expr) bool) func(*storedQuery) bool {
 	return func(q *storedQuery) bool {
 		return !q.matches() && q.is().count(isNode) > 0 && q.was().count(isNode) == 0
 	}
-}
-
-// hadOnlyASCIICase finds the queries that depend on the case rules, in a store that has had those of C.
-func hadOnlyASCIICase(q *storedQuery) bool {
-	return !q.of.Definition.UnicodeCase && q.of.today.Definition.UnicodeCase && lacks(sqlfunc.FollowsUnicode)(q)
 }
 
 // keepEqualForms keeps the plans of the queries that were bound in another form that the binder still has.

@@ -42,6 +42,7 @@ func compare(p *plan.Plan, store plan.StoredQueries) *storedQueries {
 	if len(was.Queries) == 0 {
 		return qs
 	}
+	acceptOldCaseSetting(was, p)
 	if stored := compileStoredText(was, p); stored != nil {
 		qs.today = stored
 		qs.hasStoredText = true
@@ -69,6 +70,7 @@ func compileStoredText(was *plan.Definition, p *plan.Plan) *plan.Plan {
 	if was.Script == nil || p.Versions.Compile == nil {
 		return nil
 	}
+	wantsUnicode := p.Definition.UnicodeCase
 	if !slices.Equal(was.Script, p.Script()) {
 		var err error
 		if p, err = p.Versions.Compile(was.Script); err != nil {
@@ -76,7 +78,8 @@ func compileStoredText(was *plan.Definition, p *plan.Plan) *plan.Plan {
 		}
 	}
 	is := p.Definition
-	sameCase := is.UnicodeCase || !was.UnicodeCase // the step ascii-case covers the other default of earlier releases
+	// The step ascii-case covers the other default of earlier releases.
+	sameCase := is.UnicodeCase == was.UnicodeCase || is.UnicodeCase && wantsUnicode
 	sameLocale := was.TimeZone == is.TimeZone && sameCase && was.Collation == is.Collation
 	sameTypes := len(was.Adopted)+len(is.Adopted) == 0 || reflect.DeepEqual(was.Adopted, is.Adopted)
 	if !sameLocale || !sameTypes || !reflect.DeepEqual(was.Import, is.Import) {
