@@ -146,7 +146,7 @@ func (g *aggregator) exchange(e *plan.Exchange) {
 		case !g.windows.Simple():
 			c.layout = g.windows.time.Layout()
 			return func(rc *rec) {
-				c.addToOpenWindows(rc)
+				c.addToWindows(rc)
 				c.endValue(rc)
 			}
 		}

@@ -148,7 +148,7 @@ func deduplicate[K comparable, T any](s Stream[T], o *operator, last bool, key f
 				return
 			}
 			if clock.Passed(rc.time) && rc.canBeLate() && !exchange.NullKeys.Passes(keyBuf) {
-				rc.rejectLate(o.name, clock, clock.ForgottenCause(rc.time))
+				rc.rejectLate(o.index, o.name, clock, clock.ForgottenCause(rc.time))
 				return
 			}
 			rc.tc.Keys.Row(o.index, keyBuf)

@@ -288,7 +288,7 @@ func sendTimed[T any](
 		})
 		return func(rc *rec, v T) {
 			if clock.Passed(rc.time) && rc.canBeLate() {
-				rc.rejectLate(step, clock, clock.PassedCause(rc.time)+plan.LatenessNote(mark.Delay(int64(clock))))
+				rc.rejectLate(index, step, clock, clock.PassedCause(rc.time)+plan.LatenessNote(mark.Delay(int64(clock))))
 				return
 			}
 			var err error

@@ -223,8 +223,8 @@ func (l *lastRows) reportIfLate(rc *rec) {
 		return
 	}
 	rc.tc.Warn(l.late.Warning(rc.tc.Speller, l.history.Name, rc.time, mark))
-	if rc.tc.ExtendsPartlyLate(mark.Delay(rc.time)) {
-		rc.notePartlyLateAs(asof.LateVersion(rc.tc.Speller, l.history.Name, rc.time, mark))
+	if rc.tc.ExtendsLateVersions(mark.Delay(rc.time)) {
+		rc.noteLateVersion(asof.LateVersion(rc.tc.Speller, l.history.Name, rc.time, mark))
 	}
 }
 

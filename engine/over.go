@@ -116,7 +116,7 @@ func onTime[T any](s Stream[T], o *operator) Stream[T] {
 		b.begin = append(b.begin, func(rc *rec) { mark = rc.tc.Watermark(o.e.OwnState().TimeSources) })
 		return func(rc *rec, v T) {
 			if mark.Passed(rc.time) && rc.canBeLate() {
-				rc.rejectLate(o.name, mark, mark.PassedCause(rc.time))
+				rc.rejectLate(o.index, o.name, mark, mark.PassedCause(rc.time))
 			} else {
 				next(rc, v)
 			}

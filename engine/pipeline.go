@@ -16,6 +16,7 @@ import (
 	"github.com/tridentd/tridentd/internal/change/plantext"
 	"github.com/tridentd/tridentd/internal/client/ownoutput"
 	"github.com/tridentd/tridentd/internal/format/debezium"
+	"github.com/tridentd/tridentd/internal/op/filecolumns"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/plan/sinktap"
 )
@@ -427,6 +428,7 @@ func (p *Pipeline) compilePlan() (*plan.Plan, error) {
 	}
 	p.planTransactions(pl)
 	p.watchColumns(pl)
+	filecolumns.Watch(pl)
 	pl.SetStepPolicies(p.stepPolicies())
 	pl.SetRejectedRetention(p.rejectedRetention)
 	pl.RowFiller = rowFiller{p, pl}

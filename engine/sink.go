@@ -44,7 +44,15 @@ type Target[T any] interface {
 //
 // A pipeline with a sink durably records each batch's offset ranges before it sends any output, and commits batches one
 // by one. The target therefore receives each batch's output exactly once, even after a crash.
-func To[T any](s Stream[T], name string, target Target[T]) { sendTo(s, name, target, target.Encode) }
+func To[T any](s Stream[T], name string, target Target[T]) {
+	def := sendTo(s, name, target, target.Encode)
+	if typed, ok := target.(interface{ KeptTypes() any }); ok {
+		if kept, differs := typed.KeptTypes().(Target[T]); differs {
+			def.kept = kept
+			def.encodeKept = func(box any, r *sink.Record) error { return kept.Encode(*box.(*T), r) }
+		}
+	}
+}
 
 // sendTo is To with an encoding of the caller's choice.
 //
@@ -90,7 +98,11 @@ func (s anyStream) sendTo(
 	s.attachBoxed(func(b *builder) push[any] {
 		var buf *sink.Buffer
 		var tapped *sinktap.Task // nil except in a test
+		encodeValue := encodeValue
 		b.begin = append(b.begin, func(rc *rec) {
+			if plan.KeepsTypes(rc.tc.KeptDefaults, name) {
+				encodeValue = def.encodeKept
+			}
 			buf = &sink.Buffer{} // the previous batch's buffer may not have been delivered yet
 			rc.tc.Sinks[def.index] = buf
 			task := sinktap.TaskID{Stage: rc.tc.Stage, Shard: rc.tc.Shard, Partition: rc.tc.Partition}
@@ -161,6 +173,26 @@ type sinkDef struct {
 	indivisible error
 	// shadowed is the result of hive.Shadowed. It is nil unless the sink writes files.
 	shadowed []string
+	// kept replaces the target under plan.KeptTypes, and encodeKept its encoder. Both are nil if that makes no difference.
+	kept       anyTarget
+	encodeKept func(box any, r *sink.Record) error
+}
+
+// withKeptTypes returns a copy of a plan whose sinks open the targets that keep their types.
+func (p *Pipeline) withKeptTypes(base *plan.Plan, kept []plan.KeptDefault) *plan.Plan {
+	if len(kept) == 0 {
+		return base
+	}
+	pl := new(*base)
+	pl.Sinks = slices.Clone(base.Sinks)
+	for _, def := range p.sinks {
+		if plan.KeepsTypes(kept, def.plan.Name) {
+			s := new(*def.plan)
+			s.Open = func(env plan.Env) (sink.Sink, error) { return def.kept.Open(p.name, s.Name, env) }
+			pl.Sinks[def.index] = s
+		}
+	}
+	return pl
 }
 
 // sinkTraits describes how the sinks identify their rows.
@@ -171,6 +203,9 @@ func (p *Pipeline) sinkTraits() map[string]plan.SinkTraits {
 		shares := func(o *sinkDef) bool { return o != s && o.table == s.table }
 		if s.table != "" && slices.ContainsFunc(p.sinks, shares) {
 			traits.SharedRows = s.rows
+		}
+		if s.kept != nil {
+			traits.Keepable = []plan.KeptDefault{{Sink: s.plan.Name, What: plan.KeptTypes}}
 		}
 		all[s.plan.Name] = traits
 	}

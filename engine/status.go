@@ -172,6 +172,8 @@ type DatabaseStatus = run.DatabaseStatus
 //	Txid     batch.Txid  the last txid with output for the sink; 0 if there was none
 //	Records  int64       of all batches so far
 //	Held     string      why the sink gets no rows at present; empty if it does
+//	Waiting  int64       how many of the records wait in the store for the next commit of a paced sink
+//	WaitingSince time.Time  the time of their first batch, or zero
 type SinkStatus = run.SinkStatus
 
 // MirrorStatus is the state of one mirror of the committed positions.

@@ -90,6 +90,9 @@ func (p *Pipeline) addSource(
 	}}
 	def.format = plantext.ParseTraits(def.decode)
 	def.plan.Partitioned = isPartitioned(src, dec)
+	if rows, ok := any(dec).(fileRows); ok {
+		def.plan.OptionalColumns = rows.OptionalColumns()
+	}
 	def.plan.NewTask = func() plan.Task {
 		t := newTask()
 		t.n = n

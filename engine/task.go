@@ -87,31 +87,20 @@ func (rc *rec) reject(kind plan.RejectKind, step, cause string) {
 	rc.rejectWith(plan.Rejected{Kind: kind, Step: step, Cause: cause})
 }
 
-// rejectLate rejects the current value, whose event time the watermark has passed.
-func (rc *rec) rejectLate(step string, mark plan.Watermark, cause string) {
-	rc.rejectWith(plan.Rejected{Kind: plan.RejectLate, Step: step, Cause: cause, Delay: mark.Delay(rc.time)})
+// rejectLate rejects the current value for an exchange whose watermark has passed its event time.
+func (rc *rec) rejectLate(exchange int, step string, mark plan.Watermark, cause string) {
+	if rc.tc.ReportsLate(exchange) {
+		rc.rejectWith(plan.Rejected{Kind: plan.RejectLate, Step: step, Cause: cause, Delay: mark.Delay(rc.time)})
+	}
 }
 
-// notePartlyLate reports the current value, which has missed the sliding window that begins at start, but counts in a
-// later one.
-func (rc *rec) notePartlyLate(step string, mark plan.Watermark, start int64) {
-	if !rc.tc.Silent {
-		rc.tc.Warn(plan.PartlyLateWarning(step))
-	}
-	delay := mark.Delay(rc.time)
-	if !rc.tc.ExtendsPartlyLate(delay) {
-		return
-	}
-	rc.notePartlyLateAs(&plan.Rejected{Kind: plan.RejectLate, Step: step, Cause: mark.ClosedCause(start, rc.time), Delay: delay})
-}
-
-// notePartlyLateAs adds the origin of the current value to row, and reports it.
-func (rc *rec) notePartlyLateAs(row *plan.Rejected) {
+// noteLateVersion adds the origin of the current value to row, and reports it.
+func (rc *rec) noteLateVersion(row *plan.Rejected) {
 	row.Offset = rc.offset
 	if o := rc.from; o != nil && o.record {
 		row.From = &plan.Origin{Partition: o.part, Offset: o.offset}
 	}
-	rc.tc.NotePartlyLate(row)
+	rc.tc.NoteLateVersion(row)
 }
 
 // rejectWith completes a rejection with the current value and its origin, and records it.

@@ -50,7 +50,7 @@ type updaterSender struct {
 func (s *updaterSender) send(rc *rec) {
 	if !s.admits(rc) {
 		if !s.late.forwarded {
-			rc.rejectLate(s.o.name, s.mark, s.lateCause(rc))
+			rc.rejectLate(s.o.index, s.o.name, s.mark, s.lateCause(rc))
 		}
 		return
 	}
@@ -62,12 +62,9 @@ func (s *updaterSender) send(rc *rec) {
 		s.sendAt(rc, s.key.encoded)
 		return
 	}
-	for _, start := range s.starts[s.missed:] {
+	for _, start := range s.starts {
 		s.at = append(updater.AppendWindow(s.at[:0], start, s.layout.End(start)), s.key.encoded...)
 		s.sendAt(rc, s.at)
-	}
-	if s.missed > 0 && !s.late.forwarded {
-		rc.notePartlyLate(s.o.name, s.mark, s.starts[0])
 	}
 }
 
@@ -137,9 +134,7 @@ type admission struct {
 	layout  window.Layout
 	mark    plan.Watermark
 
-	// These describe the current value.
-	starts []int64 // of its windows, the earliest first
-	missed int     // how many of them have ended
+	starts []int64 // of the windows of the current value, the earliest first
 }
 
 func newAdmission(b *builder, o *operator, order updaterOrder, w *windows) *admission {
@@ -161,16 +156,13 @@ func (a *admission) admits(rc *rec) bool {
 	if a.windows == nil {
 		return true
 	}
-	a.missed = 0
 	if a.windows.time.ByBatch {
 		a.starts = a.layout.Starts(a.starts[:0], rc.tc.Batch.Time.UnixNano())
 		return true
 	}
 	a.starts = a.layout.Starts(a.starts[:0], rc.time)
-	for a.missed < len(a.starts) && a.mark.Closed(a.layout.End(a.starts[a.missed])) && rc.canBeLate() {
-		a.missed++
-	}
-	return a.missed < len(a.starts)
+	_, isLate := a.mark.LastClosed(&a.layout, a.starts)
+	return !isLate || !rc.canBeLate()
 }
 
 // lateCause says why admits has returned false.
@@ -178,7 +170,8 @@ func (a *admission) lateCause(rc *rec) string {
 	if a.order == timeOrder {
 		return a.mark.PassedCause(rc.time)
 	}
-	return a.mark.ClosedCause(a.starts[len(a.starts)-1], rc.time)
+	start, _ := a.mark.LastClosed(&a.layout, a.starts)
+	return a.mark.ClosedCause(start, rc.time)
 }
 
 // lateRecords says what happens to the records that are late for a group's updaters.

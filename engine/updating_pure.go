@@ -193,7 +193,7 @@ func (*retractTask) End() error { return nil }
 // compiler returns the plan.Compiler of the pipeline. In base, all operators have copies and expireByRows has not been applied.
 func (p *Pipeline) compiler(base *plan.Plan) plan.Compiler {
 	return func(c plan.Choices) (*plan.Plan, error) {
-		return expireByRows(p.withCopies(base, c.Copies)), nil
+		return p.withKeptTypes(expireByRows(p.withCopies(base, c.Copies)), c.KeptDefaults), nil
 	}
 }
 

@@ -54,7 +54,7 @@ func AggregateWindows[K comparable, T any](
 	} else {
 		groups, _ := a.Schemas(s.exchange.OwnState().Schema)
 		o.retract(g.u.producers, slices.Concat(groups.Key, groups.Values))
-		o.e = a.InstallWindowed(s.exchange, len(p.exchanges)+1, name, false)
+		o.e = a.InstallWindowed(s.exchange, len(p.exchanges)+1, name)
 	}
 	o.needsCopy("it has windows")
 	storeMeasures(o.stores(reflect.TypeFor[K]()), measures)
@@ -169,7 +169,7 @@ func (w RowWindows[T]) spread(u Updating[T], step string) Updating[windowedRow[T
 				starts = layout.Starts(starts[:0], at)
 			}
 			for n, start := range starts {
-				lateness := aggregate.Reported.In(n, len(starts))
+				lateness := aggregate.Reported.In(n)
 				row := windowedRow[T]{at: start, identity: r.ID.Key, lateness: lateness, row: r.Row}
 				next(rc, identified[windowedRow[T]]{ID: r.ID, Row: row})
 			}

@@ -14,7 +14,7 @@ import (
 // fieldsOf returns the fields that a decoder reads as null if a record does not have them.
 func fieldsOf(dec any) plan.Fields {
 	if d, ok := dec.(interface{ OptionalFields() []string }); ok {
-		return plan.Fields{JSON: d.OptionalFields()}
+		return plan.Fields{JSON: d.OptionalFields(), ByWords: true}
 	}
 	if d, ok := dec.(interface{ ExpectedFields() []string }); ok {
 		return plan.Fields{JSON: d.ExpectedFields(), AnyCase: true}
@@ -23,7 +23,11 @@ func fieldsOf(dec any) plan.Fields {
 		ExpectedColumns() []string
 		MissingColumns(header, columns []string) map[string]string
 	}); ok {
-		return plan.Fields{Columns: d.ExpectedColumns(), Missing: d.MissingColumns}
+		f := plan.Fields{Columns: d.ExpectedColumns(), Missing: d.MissingColumns}
+		if _, ok := dec.(fileRows); ok {
+			f.Required = f.Columns
+		}
+		return f
 	}
 	if d, ok := dec.(interface{ WatchedFields() plan.Fields }); ok {
 		return d.WatchedFields()
@@ -89,3 +93,6 @@ func keyTypeCheck[K comparable, V any](name string) func(tc *plan.TaskContext, t
 		})
 	}
 }
+
+// fileRows is a decoder that reads each file by its own schema.
+type fileRows interface{ OptionalColumns() []string }

@@ -193,7 +193,7 @@ func LateOf[K comparable, T any](g Grouped[K, T]) Stream[T] {
 	return out
 }
 
-// tooLate rejects or forwards a value whose windows have all closed.
+// tooLate rejects or forwards a value that has missed the window that begins at start.
 func (c *combine) tooLate(rc *rec, start int64) {
 	if c.late != nil {
 		c.late(rc, c.value)
@@ -202,29 +202,24 @@ func (c *combine) tooLate(rc *rec, start int64) {
 	if c.g.windows.late.n != nil {
 		return // the group's first aggregate forwards it
 	}
-	rc.rejectLate(c.name, c.mark, c.g.windows.ClosedCause(c.mark, start, rc.time))
+	rc.rejectLate(c.index, c.name, c.mark, c.g.windows.ClosedCause(c.mark, start, rc.time))
 }
 
-// addToOpenWindows adds a value to each open window that contains it. If all of them have closed, the value is late.
-func (c *combine) addToOpenWindows(rc *rec) {
+// addToWindows adds a value to each window that contains it. If one of them has closed, the value is late.
+func (c *combine) addToWindows(rc *rec) {
 	w := c.g.windows.time
 	at := rc.time
 	if w.ByBatch {
 		at = rc.tc.Batch.Time.UnixNano()
 	}
 	c.starts = c.layout.Starts(c.starts[:0], at)
-	missed := 0
+	if start, isLate := c.mark.LastClosed(&c.layout, c.starts); isLate && rc.canBeLate() {
+		c.tooLate(rc, start)
+		return
+	}
 	for _, start := range c.starts {
-		if c.mark.Closed(c.layout.End(start)) && rc.canBeLate() {
-			missed++
-		} else if !c.put(rc, start) {
+		if !c.put(rc, start) {
 			return
 		}
-	}
-	switch {
-	case missed == len(c.starts):
-		c.tooLate(rc, c.starts[len(c.starts)-1])
-	case missed > 0 && c.g.windows.late.n == nil:
-		rc.notePartlyLate(c.name, c.mark, c.starts[0])
 	}
 }

@@ -47,23 +47,19 @@ func (g *group) addSlides(results *plan.State) {
 	p.define(g.in.trail, e.OwnState().Schema.Name, "group", "aggregate")
 }
 
-// addToSpan is addToOpenWindows for a state that hides them. One group stands for all open windows of the value.
+// addToSpan is addToWindows for a state that hides its open windows. One group stands for all windows of the value.
 func (c *combine) addToSpan(rc *rec) {
 	at := rc.time
 	if c.g.windows.time.ByBatch {
 		at = rc.tc.Batch.Time.UnixNano()
 	}
 	all := c.slides.Of(at)
-	open := all
 	if at < int64(c.mark) && rc.canBeLate() {
-		open.From = max(all.From, c.slides.FirstOpen(int64(c.mark)))
+		if firstOpen := c.slides.FirstOpen(int64(c.mark)); all.From < firstOpen {
+			c.tooLate(rc, c.slides.Start(min(all.To, firstOpen)-1))
+			return
+		}
 	}
-	if open.IsEmpty() {
-		c.tooLate(rc, c.slides.Start(all.To-1))
-		return
-	}
-	if c.put(rc, open.Pack()) && open != all && c.g.windows.late.n == nil {
-		rc.notePartlyLate(c.name, c.mark, c.slides.Start(all.From))
-	}
+	c.put(rc, all.Pack())
 	c.endValue(rc)
 }

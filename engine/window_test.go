@@ -66,7 +66,7 @@ func batches(size int, values ...string) []enginetest.Input {
 	return append(in, enginetest.Input{})
 }
 
-// A value counts in each window that it lies in; it is late once all of these have closed.
+// A value counts in each window that it lies in; it is late once one of these has closed.
 func TestSlidingWindows(t *testing.T) {
 	build := func() *engine.Pipeline {
 		p := engine.New("test", engine.OnBadRecord(engine.Skip))
@@ -85,14 +85,14 @@ func TestSlidingWindows(t *testing.T) {
 	}
 	r := enginetest.Run(t, build(), in...)
 	equal(t, "counts", spans(enginetest.State[spanKey, int64](r, "counts")), map[string]int64{
-		"ann -4-6": 1, "ann 0-10": 2, "ann 4-14": 4, "ann 8-18": 2,
+		"ann -4-6": 1, "ann 0-10": 2, "ann 4-14": 3, "ann 8-18": 2,
 		"ann 24-34": 1, "ann 28-38": 1, "bob -8-2": 1, "bob -4-6": 1,
 	})
 	want(t, r, "closed", map[string]int64{
-		"bob -8-2: 1": 1, "bob -4-6: 1": 1, "ann -4-6: 1": 1, "ann 0-10: 2": 1, "ann 4-14: 4": 1, "ann 8-18: 2": 1,
+		"bob -8-2: 1": 1, "bob -4-6: 1": 1, "ann -4-6: 1": 1, "ann 0-10: 2": 1, "ann 4-14: 3": 1, "ann 8-18: 2": 1,
 	})
 	rejected := r.Rejected()
-	if len(rejected) != 1 || rejected[0].Kind != "late" || rejected[0].Offset != 5 || rejected[0].Cause !=
+	if len(rejected) != 2 || rejected[0].Offset != 4 || rejected[1].Kind != "late" || rejected[1].Offset != 5 || rejected[1].Cause !=
 		"the window that began at 1970-01-01T00:00:00Z had closed: event time 1970-01-01T00:00:01Z, watermark 1970-01-01T00:00:11Z" {
 		t.Errorf("turned away: %+v", rejected)
 	}

@@ -10,6 +10,7 @@ type Shape struct {
 	Nulls   []string // csv: strings that are read as null
 
 	Separator  byte   // csv in a topic: what separates the cells; otherwise 0
+	NoQuotes   bool   // csv in a topic: every quote is text
 	Serializer string // kafka: the serializer, such as long
 }
 

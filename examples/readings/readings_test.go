@@ -20,7 +20,7 @@ import (
 // row is a row of the files, as somebody else's program reads it.
 type row struct {
 	Sensor  string    `parquet:"sensor"`
-	At      time.Time `parquet:"at,timestamp(nanosecond)"`
+	At      time.Time `parquet:"at,timestamp(microsecond)"`
 	Celsius *[16]byte `parquet:"celsius,optional"`
 	Battery int64     `parquet:"battery"`
 }

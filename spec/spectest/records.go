@@ -1,13 +1,14 @@
 package spectest
 
 import (
+	"bytes"
 	"cmp"
-	"encoding/csv"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/format/delimited"
 	"github.com/tridentd/tridentd/spec"
 )
 
@@ -137,14 +138,18 @@ func (w *writer) csv(l *spec.Literal) ([]byte, error) {
 	if l.Kind != spec.LiteralMap {
 		return nil, w.test.ProblemAt(l, "", "%s: a csv record must be a line or a mapping, not %s", w.what, l.Kind)
 	}
-	null := ""
-	if len(w.shape.Nulls) > 0 {
-		null = w.shape.Nulls[0]
+	separator := cmp.Or(w.shape.Separator, ',')
+	write := func(text []byte) []byte {
+		if w.shape.NoQuotes {
+			return text
+		}
+		return delimited.AppendCell(nil, text, separator)
 	}
-	cells := make([]string, len(w.shape.Columns))
-	for i := range cells {
-		cells[i] = null
+	var null []byte
+	if len(w.shape.Nulls) > 0 && w.shape.Nulls[0] != "" {
+		null = write([]byte(w.shape.Nulls[0]))
 	}
+	cells := slices.Repeat([][]byte{null}, len(w.shape.Columns))
 	for _, k := range l.Keys {
 		i := slices.Index(w.shape.Columns, k)
 		if i < 0 {
@@ -157,14 +162,7 @@ func (w *writer) csv(l *spec.Literal) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		cells[i] = string(cell)
+		cells[i] = write(cell)
 	}
-	var b strings.Builder
-	out := csv.NewWriter(&b)
-	out.Comma = rune(cmp.Or(w.shape.Separator, ','))
-	if err := out.Write(cells); err != nil {
-		return nil, w.test.ProblemAt(l, "", "%s: %v", w.what, err)
-	}
-	out.Flush()
-	return []byte(strings.TrimSuffix(b.String(), "\n")), nil
+	return append([]byte{}, bytes.Join(cells, []byte{separator})...), nil // a row with one empty cell is not null
 }

@@ -96,22 +96,14 @@ func tableSinkSettings() []connector.Setting {
 			Name: "table", Kind: connector.String, Required: true, Example: "table: totals",
 			Doc: "The table, such as `sales.orders` or `'\"Sales\".\"Order\"'`. Names are case-sensitive.",
 		},
-		{
-			Name: "columns", Kind: connector.List, Required: true, Item: &connector.Setting{Kind: connector.Field},
-			Example: "columns: [customer, total]",
-			Doc:     "The columns to write, from fields of the same name.",
-		},
+		columnsSetting(),
 		{
 			Name: "key", Kind: connector.List, Item: &connector.Setting{Kind: connector.Field}, Default: "none",
 			Example: "key: customer",
 			Doc: "Upserts by these columns, which must be `NOT NULL` and the primary key or a unique index. " +
 				"Without it, rows are inserted.",
 		},
-		{
-			Name: "delete_if", Kind: connector.Expr, Default: "none", Example: "delete_if: orders == 0",
-			Doc: "If true, deletes the row with this `key` instead of writing it. May use any field. Null counts as " +
-				"false.",
-		},
+		deleteIfSetting(),
 		{
 			Name: "create_table", Kind: connector.Bool, Default: "false",
 			Doc: "Creates a missing table, and adds the columns and the key that an existing one lacks. Without it, " +
@@ -127,6 +119,21 @@ func tableSinkSettings() []connector.Setting {
 			Doc: "Accepts that this sink and another of the same table may delete each other's rows, as when their " +
 				"keys differ in type or ignore case.",
 		},
+	}
+}
+
+func columnsSetting() connector.Setting {
+	return connector.Setting{
+		Name: "columns", Kind: connector.List, Required: true, Item: &connector.Setting{Kind: connector.Field},
+		Example: "columns: [customer, total]",
+		Doc:     "The columns to write, from fields of the same name.",
+	}
+}
+
+func deleteIfSetting() connector.Setting {
+	return connector.Setting{
+		Name: "delete_if", Kind: connector.Expr, Default: "none", Example: "delete_if: orders == 0",
+		Doc: "If true, deletes the row with this `key` instead of writing it. May use any field. Null counts as false.",
 	}
 }
 

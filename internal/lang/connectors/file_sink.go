@@ -23,7 +23,7 @@ func init() {
 	})
 	connector.Sinks.Register(connector.Entry[connector.Sink]{
 		Name: "file",
-		Doc:  "Files in a directory or bucket: one per batch, unless `roll` is set.",
+		Doc:  "Files in a directory or bucket.",
 		Settings: []connector.Setting{
 			{
 				Name: "dir", Kind: connector.String, Required: true, Example: "dir: archive",
@@ -32,7 +32,7 @@ func init() {
 			{
 				Name: "by", Kind: connector.Object,
 				Doc: "Partitions the output into subdirectories by a timestamp field, such as " +
-					"`day=2026-01-31/hour=07`. A batch writes one file in each that it has rows for.",
+					"`day=2026-01-31/hour=07`. A commit writes one file in each that it has rows for.",
 				Example: "by: {field: at, unit: hour}", Settings: []connector.Setting{
 					{
 						Name: "field", Kind: connector.Field, Required: true,
@@ -45,9 +45,20 @@ func init() {
 				},
 			},
 			{
+				Name: "partition_by", Kind: connector.List, Item: &connector.Setting{Kind: connector.Field},
+				Example: "partition_by: [country, city]",
+				Doc: "Partitions the output into subdirectories by these columns, such as `country=FR/city=Paris`. " +
+					"Parquet and CSV files leave them out.",
+			},
+			{
+				Name: "commit_every", Kind: connector.Duration, Min: 0, Default: "1m for Parquet and buckets, otherwise 0s",
+				Doc: "How long rows wait in the store, so that many batches share a file. With `0s`, each batch " +
+					"has its own files.",
+			},
+			{
 				Name: "roll", Kind: connector.Object,
-				Doc: "Combines batches into larger files. Committed rows stay hidden until a limit is reached or " +
-					"the run ends.",
+				Doc: "Takes the place of `commit_every`, with a limit on the size too. Rows wait in the store until " +
+					"a limit is reached or the run ends.",
 				Example: "roll: {size: 256MiB, every: 5m}", Settings: []connector.Setting{
 					{
 						Name: "size", Kind: connector.Size, Min: 1, Default: "128MiB",
@@ -70,16 +81,16 @@ func init() {
 					"formula.",
 			},
 			{
-				Name: "time_unit", Kind: connector.Enum, Enum: []string{"ns", "us"}, Default: "ns",
-				Doc: "The Parquet timestamp unit. `ns` covers only the years 1678 to 2261.",
+				Name: "time_unit", Kind: connector.Enum, Enum: []string{"ns", "us"}, Default: "us",
+				Doc: "The Parquet timestamp unit. `ns` covers only the years 1678 to 2261, and Spark refuses it.",
 			},
 			{
-				Name: "sql_types", Kind: connector.Bool, Default: "false",
-				Doc: "Parquet in SQL: writes a `date` as a date, a `timestamp` without a zone, and all timestamps in " +
-					"microseconds.",
+				Name: "sql_types", Kind: connector.Bool, Default: "true",
+				Doc: "Parquet in SQL: writes the declared types. With `false`, a `date` is a string, a `timestamp` is " +
+					"marked as UTC, and numbers have their widest types.",
 			},
 			{
-				Name: "scale", Kind: connector.Int, Min: 0, Default: strconv.Itoa(filesink.DefaultScale),
+				Name: "scale", Kind: connector.Int, Min: 0, Default: "as declared, or " + strconv.Itoa(filesink.DefaultScale),
 				Doc: "The scale of Parquet decimals (precision 38). A value with more decimal places is a bad record.",
 			},
 		},
@@ -106,9 +117,15 @@ type fileSink struct {
 }
 
 func newFileSink(c connector.Config) (connector.Sink, error) {
-	cfg := filesink.Config{Dir: c.Get("dir").Text}
+	cfg := filesink.Config{Dir: c.Get("dir").Text, PartitionBy: c.Get("partition_by").Texts()}
 	if roll := c.Get("roll"); roll.Set {
 		cfg.Roll.Size, cfg.Roll.Every = cmp.Or(roll.Get("size").Int, filesink.DefaultRollSize), roll.Get("every").Duration
+	}
+	if every := c.Get("commit_every"); every.Set {
+		if c.Get("roll").Set {
+			return nil, every.Errorf("remove it, and set the time with every in roll", "commit_every and roll exclude each other")
+		}
+		cfg.CommitEvery = &every.Duration
 	}
 	return &fileSink{cfg: cfg}, checkSinkDir(c.Get("dir"))
 }

@@ -2,19 +2,21 @@ package connectors
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/tridentd/tridentd/connector"
 	"github.com/tridentd/tridentd/emitter/file"
 )
 
+const detected = "detected"
+
 // FileSourceSettings returns the settings of a file source that a static table has too.
 func FileSourceSettings() []connector.Setting {
-	const detected = "detected"
 	choice := func(name, doc string, values ...string) connector.Setting {
 		return connector.Setting{Name: name, Kind: connector.Enum, Enum: values, Default: detected, Doc: doc}
 	}
 	texts := &connector.Setting{Kind: connector.String}
-	return []connector.Setting{
+	return slices.Concat([]connector.Setting{
 		{
 			Name: "paths", Kind: connector.List, Required: true, Item: texts, Example: "paths: [data/*.csv.gz]",
 			Doc: "Files, directories or glob patterns. See [files.md](files.md).",
@@ -25,12 +27,29 @@ func FileSourceSettings() []connector.Setting {
 			Doc: "Needed for a file that is not UTF-8 and has no byte order mark, such as `windows-1252` or `utf-16le`.",
 		},
 		choice("line_end", "`cr`: CR ends lines too.", "lf", "cr"),
-		{Name: "separator", Kind: connector.String, Default: detected, Doc: "CSV: a character, or `tab`."},
 		{Name: "header_line", Kind: connector.Int, Min: 1, Default: detected, Doc: "CSV: the header's line number."},
 		{
 			Name: "columns", Kind: connector.List, Item: texts, Example: "columns: [id, city, amount]",
 			Doc: "CSV: the column names of files without a header. With `header_line`, they replace that line's.",
 		},
+	}, CSVSettings(), []connector.Setting{
+		{
+			Name: "blank_rows", Kind: connector.Enum, Enum: []string{"skip", "keep"}, Default: "[by the source](formats.md#rows-of-nulls)",
+			Doc: "CSV: rows with only separators.",
+		},
+		{Name: "optional_columns", Kind: connector.List, Item: texts, Doc: "CSV, Parquet, Avro: columns that are null if missing."},
+		choice("layout", "JSON: how values are arranged.", "lines", "array", "values"),
+		{
+			Name: "ignore_table_log", Kind: connector.Bool, Default: "false",
+			Doc: "Allows a pattern within a table that has a log, such as Delta Lake's. Replaced and uncommitted files then count too.",
+		},
+	})
+}
+
+// CSVSettings returns the settings of CSV that files and topics share, with the defaults of files.
+func CSVSettings() []connector.Setting {
+	return []connector.Setting{
+		{Name: "separator", Kind: connector.String, Default: detected, Doc: "CSV: a character, or `tab`."},
 		{
 			Name: "quotes", Kind: connector.Enum, Enum: []string{"strict", "bare", "none"}, Default: "strict",
 			Doc: "CSV: `bare` allows quotes inside unquoted fields; with `none`, every quote is text.",
@@ -40,17 +59,7 @@ func FileSourceSettings() []connector.Setting {
 			Doc: "CSV: a backslash escapes a quote, a separator, a line end or a backslash.",
 		},
 		{Name: "decimal", Kind: connector.String, Default: detected, Doc: "CSV: `\".\"` or `\",\"`."},
-		choice("spaces", "CSV: spaces around text.", "trim", "keep"),
-		{
-			Name: "blank_rows", Kind: connector.Enum, Enum: []string{"skip", "keep"}, Default: "skip",
-			Doc: "CSV: rows with only separators.",
-		},
-		{Name: "optional_columns", Kind: connector.List, Item: texts, Doc: "CSV: columns that are null if missing."},
-		choice("layout", "JSON: how values are arranged.", "lines", "array", "values"),
-		{
-			Name: "ignore_table_log", Kind: connector.Bool, Default: "false",
-			Doc: "Allows a pattern within a table that has a log, such as Delta Lake's. Replaced and uncommitted files then count too.",
-		},
+		{Name: "spaces", Kind: connector.Enum, Enum: []string{"trim", "keep"}, Default: detected, Doc: "CSV: spaces around text."},
 	}
 }
 

@@ -54,6 +54,11 @@ func init() {
 				Name: "isolation", Kind: connector.Enum, Enum: []string{"read_committed", "read_uncommitted"},
 				Default: "read_committed", Doc: "Whether to read open and aborted transactions (`isolation.level`).",
 			},
+			connector.Setting{
+				Name: "order", Kind: connector.Enum, Enum: []string{"timestamp", "arrival"}, Default: "timestamp",
+				Doc: "If a result depends on order, `timestamp` merges the partitions where [keys may have moved]" +
+					"(kafka.md#keys-that-move). `arrival` does not, so an older record of such a key can win.",
+			},
 			kafkaRack,
 		),
 		New: newKafkaSource,
@@ -343,6 +348,7 @@ func newKafkaSource(c connector.Config) (emitter.Source, error) {
 	if c.Get("isolation").Text == "read_uncommitted" {
 		cfg.Isolation = kafka.ReadUncommitted
 	}
+	cfg.OrderByArrival = c.Get("order").Text == "arrival"
 	probe, err := kafka.New(c.Name, cfg, emitter.Env{}) // validates cfg without I/O
 	if err != nil {
 		return nil, atKafkaSetting(err, c.Value, from)

@@ -29,6 +29,11 @@ func init() {
 				Doc: "Acknowledges that readers see all rows of a table with row-level security. Otherwise it is refused.",
 			},
 			connector.Setting{
+				Name: "ignore_children", Kind: connector.Bool, Default: "false",
+				Doc: "Reads a table without the rows of its inheritance children, as `ONLY` does in SQL. Otherwise a table " +
+					"that has children is refused.",
+			},
+			connector.Setting{
 				Name: "compare_as_text", Kind: connector.Bool, Default: "false",
 				Doc: "Accepts that a column which is declared as text is compared as text, although the database compares " +
 					"it differently, as for `citext`. Otherwise the table is refused.",
@@ -84,6 +89,7 @@ func newPostgresSource(c connector.Config) (emitter.Source, error) {
 		Poll:        firstSet(c.Get("check_every"), shared.Get("check_every")).Duration,
 	}
 	db.IgnoreRowSecurity = c.Get("ignore_row_security").Bool
+	db.IgnoreChildren = c.Get("ignore_children").Bool
 	db.CompareAsText = c.Get("compare_as_text").Bool
 	table := c.Get("table")
 	if _, err := pgsource.Qualified(table.Text); table.Set && err != nil {

@@ -3,6 +3,7 @@ package connectors
 import (
 	"github.com/tridentd/tridentd/connect/schema"
 	"github.com/tridentd/tridentd/connector"
+	"github.com/tridentd/tridentd/internal/format/icebergrow"
 	"github.com/tridentd/tridentd/sink/filesink"
 	"github.com/tridentd/tridentd/sink/sqlsink"
 )
@@ -56,6 +57,8 @@ type Output struct {
 	KeySubject *schema.Subject
 	// Types has the types of a table's columns. It is filled only when the whole pipeline has been checked.
 	Types map[string]sqlsink.FieldType
+	// Layout describes the rows of an Iceberg table. Its columns are set once the whole pipeline has been checked.
+	Layout *icebergrow.Layout
 }
 
 // OutputSetter is a built-in sink that depends on its Output.

@@ -2,58 +2,51 @@ package decl
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/phrase"
-	"github.com/tridentd/tridentd/internal/base/value"
-	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
-	"github.com/tridentd/tridentd/internal/format/delimited"
-	"github.com/tridentd/tridentd/internal/format/schemacodec"
+	"github.com/tridentd/tridentd/internal/format/csvscan"
+	"github.com/tridentd/tridentd/internal/lang/connectors"
 	"github.com/tridentd/tridentd/internal/lang/diag"
 	"github.com/tridentd/tridentd/internal/lang/setting"
 )
 
-// This file has CSV in topics, where each record is one row and there is no header.
+// This file reads CSV in topics, where each key or value is one row and there is no header.
 
-func separatorField() *setting.Field {
-	return &setting.Field{
-		Name: "separator", Kind: setting.String, Default: "a comma", Doc: "In a topic: an ASCII character, or `tab`.",
-	}
-}
-
-// csvRecordFields returns the settings of decode.csv for sources that have no header line.
+// csvRecordFields returns the settings of such rows. Files have them in the settings of their connector.
 func csvRecordFields() []*setting.Field {
-	return []*setting.Field{
-		{
-			Name: "columns", Kind: setting.List, Item: &setting.Field{Kind: setting.String},
-			Default: "the declared ones, in their order",
-			Doc:     "In a [topic](formats.md#csv-in-topics): the names of the cells of each record.",
-		},
-		separatorField(),
+	defaults := map[string]string{"separator": "a comma", "decimal": "[by the separator](formats.md#csv-in-topics)", "spaces": "keep"}
+	fields := setting.FieldsOf(connectors.CSVSettings())
+	for _, f := range fields {
+		if value, differs := defaults[f.Name]; differs {
+			f.Default = value
+		}
 	}
+	return slices.Insert(fields, 0, &setting.Field{
+		Name: "columns", Kind: setting.List, Item: &setting.Field{Kind: setting.String},
+		Default: "the declared ones, in their order",
+		Doc:     "In a [topic](formats.md#csv-in-topics): the names of the cells of each record.",
+	})
 }
 
-func encodeCSVField() *setting.Field {
+func csvKeyField() *setting.Field {
 	return &setting.Field{
-		Name: "csv", Kind: setting.Object, Operator: true, Fields: []*setting.Field{separatorField()},
-		Doc: "[CSV in a topic](formats.md#csv-in-topics), with options.",
+		Name: "csv", Kind: setting.Object, Operator: true, Fields: csvRecordFields(),
+		Doc: "[A key in CSV](formats.md#keys-in-csv), with options.",
 	}
 }
 
-// separator reads the setting of that name, which may be nil.
-func (b *reader) separator(n *setting.Node) byte {
-	switch {
-	case n == nil:
-	case n.Text == "tab":
-		return '\t'
-	case len(n.Text) == 1 && !strings.ContainsAny(n.Text, "\"\r\n"):
-		return n.Text[0]
-	default:
-		b.Add(n.At, "write one ASCII character other than a quote, or tab", "%q is not a valid separator", n.Text)
+// csvDialect reads the options of CSV in a topic, which may be nil.
+func (b *reader) csvDialect(options *setting.Node, origin csvscan.Origin) csvscan.Dialect {
+	stated := csvscan.Settings{
+		Separator: options.Get("separator").Str(), Decimal: options.Get("decimal").Str(), Spaces: options.Get("spaces").Str(),
+		Quotes: options.Get("quotes").Str(), Escape: options.Get("escape").Str(),
 	}
-	return ','
+	if err := stated.Check(); err != nil {
+		b.Add(options.Get(err.Setting).At, "", "%v", err)
+	}
+	return csvscan.Dialect{Origin: origin}.With(stated)
 }
 
 // readCSVRecords reads the setting decode of a source in CSV. hasHeader says that its connector supplies the columns.
@@ -68,73 +61,65 @@ func (b *reader) readCSVRecords(s *Source, decode *setting.Node, hasHeader bool)
 		}
 		return
 	}
-	d.separator = b.separator(options.Get("separator"))
-	d.unquotedNulls = d.unquotedNulls || len(d.nulls) == 0
-	d.columns = options.Get("columns").Texts()
+	d.dialect = b.csvDialect(options, csvscan.RecordValue)
+	var declared []string
 	for _, t := range d.Types {
-		if !options.Has("columns") && !catalog.IsProperty(t.Name) {
-			d.columns = append(d.columns, catalog.DataName(t.Name))
+		if !catalog.IsProperty(t.Name) {
+			declared = append(declared, catalog.DataName(t.Name))
 		}
 	}
+	b.readCells(d, options, declared, "decode")
+}
+
+// readCSVKey reads the setting decode_key of a source whose keys are in CSV.
+func (b *reader) readCSVKey(d *Decode) {
+	key := d.key
+	key.dialect = b.csvDialect(key.Settings, csvscan.RecordKey)
+	var declared []string
+	for _, t := range d.Types {
+		if path, inKey := catalog.KeyPath(t.Name); inKey {
+			declared = append(declared, path)
+		}
+	}
+	b.readCells(key, key.Settings, declared, "decode_key")
+}
+
+// readCells names the cells of a row by the option columns, or else as they are declared. format names the setting that
+// has the options.
+func (b *reader) readCells(d *Decode, options *setting.Node, declared []string, format string) {
+	d.columns = declared
+	if options.Has("columns") {
+		d.columns = options.Get("columns").Texts()
+	}
 	if len(d.columns) == 0 {
-		hint := phrase.ByLanguage{YAML: "decode: {csv: {columns: [a, b]}}", SQL: "declare them in their order"}
-		b.Advise(decode.At, hint, "csv needs the names of its columns, because %s records have no header", s.connector)
+		hint := phrase.ByLanguage{YAML: format + ": {csv: {columns: [a, b]}}", SQL: "declare them in their order"}
+		b.Advise(d.at, hint, "csv needs the names of its columns, because the records of a topic have no header")
 	}
 	for i, name := range d.columns {
 		if slices.Contains(d.columns[:i], name) {
-			b.Add(decode.At, "name each column once", "the column %s is listed twice", name)
+			b.Add(d.at, "name each column once", "the column %s is listed twice", name)
 		}
 	}
+}
+
+// checkKeyCells reports the declared fields that keys in CSV lack.
+func (d *Decode) checkKeyCells(r *diag.Reporter) {
+	for _, t := range d.Types {
+		if path, inKey := catalog.KeyPath(t.Name); inKey && !slices.Contains(d.key.columns, path) {
+			r.Add(t.At, diag.Nearest(path, d.key.columns), "the keys have no column %s", path)
+		}
+	}
+}
+
+// StatesDecimalPoint reports whether the CSV of a topic has the setting decimal with a point, which Text leaves out.
+func (d *Decode) StatesDecimalPoint() bool {
+	return d.dialect.Decimal == '.' || d.key != nil && d.key.dialect.Decimal == '.'
 }
 
 // Framing returns how a file source must split its files into records.
 func (d *Decode) Framing() emitter.Framing {
-	if d.Kind == "csv" && d.separator == 0 {
+	if d.Kind == "csv" && d.dialect.Origin == csvscan.File {
 		return emitter.CSV
 	}
 	return emitter.Lines
-}
-
-// readEncodeCSV completes the encoding of a sink, if that is CSV.
-func (b *reader) readEncodeCSV(s *Sink) {
-	switch e := &s.Encode; {
-	case e.Form != "csv", s.Connector == "":
-	case s.Connector == "kafka":
-		e.Separator = b.separator(e.settings.Get("separator"))
-	case s.File == nil:
-		b.Advise(e.At, phrase.Encode("json"), "csv is only for file and Kafka sinks")
-	case e.settings != nil:
-		b.Advise(e.At, phrase.Encode("csv"), "only a Kafka sink has options for csv")
-	}
-}
-
-// csvColumns takes the columns of CSV records from the first path to the sink, and compares the other paths with it.
-func (s *Sink) csvColumns(r *diag.Reporter, fields []schemacodec.Field, from string) {
-	sameName := func(a, b schemacodec.Field) bool { return a.Name == b.Name }
-	if s.Encode.Columns == nil {
-		s.Encode.Columns = fields
-	} else if !slices.EqualFunc(s.Encode.Columns, fields, sameName) {
-		r.Add(s.At, "list fields that all of them have",
-			"sink %s: %s have other columns than its other rows, but CSV needs the same in each record", s.Name, from)
-	}
-}
-
-// csvWriter implements catalog.RowWriter for CSV records.
-type csvWriter struct {
-	separator byte
-	columns   []*vec.Column
-	text      []byte
-}
-
-func (w *csvWriter) Write(dst []byte, i int) ([]byte, error) {
-	for k, c := range w.columns {
-		if k > 0 {
-			dst = append(dst, w.separator)
-		}
-		if !c.IsNull(i) {
-			w.text = value.AppendText(w.text[:0], c.Value(i))
-			dst = delimited.AppendCell(dst, w.text, w.separator)
-		}
-	}
-	return dst, nil
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/tridentd/tridentd/internal/base/types"
 	"github.com/tridentd/tridentd/internal/change/plantext"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
+	"github.com/tridentd/tridentd/internal/format/csvscan"
 	"github.com/tridentd/tridentd/internal/format/debezium"
-	"github.com/tridentd/tridentd/internal/format/schemacodec"
 	"github.com/tridentd/tridentd/internal/format/schemaid"
 	"github.com/tridentd/tridentd/internal/format/serde"
 	"github.com/tridentd/tridentd/internal/lang/diag"
@@ -34,32 +34,23 @@ func decodeField(doc string) *setting.Field {
 	return &setting.Field{
 		Name: "decode", Kind: setting.Enum, Enum: []string{"json", "csv"}, Doc: doc,
 		EnumOr: &setting.Field{Kind: setting.Object, Fields: []*setting.Field{
-			{Name: "csv", Kind: setting.Object, Operator: true, Doc: "CSV with options.", Fields: []*setting.Field{
-				{
-					Name: "null_values", Kind: setting.List, Item: &setting.Field{Kind: setting.String},
-					Default: "none", Example: `null_values: ["NA", ""]`, Doc: "Strings read as null in any column.",
-				},
-				{
-					Name: "nulls", Kind: setting.Enum, Enum: []string{"unquoted"}, Default: "quotes make no difference",
-					Doc: "`unquoted` reads CSV as PostgreSQL's `COPY` writes it: an empty cell is null, and `\"\"` " +
-						"is empty. " +
-						"With `null_values`, those are null instead, unless they are in quotes.",
-				},
-			}},
+			{Name: "csv", Kind: setting.Object, Operator: true, Doc: "CSV with options.", Fields: csvNullFields()},
 		}},
 	}
 }
 
 // Decode says how a record's value is read.
 type Decode struct {
-	at            diag.Pos
-	Kind          string // json, csv, string, bytes, avro, protobuf
-	nulls         []string
-	unquotedNulls bool
-	Types         []Type
+	at    diag.Pos
+	Kind  string // json, csv, string, bytes, avro, protobuf
+	Types []Type
+	// These are set only for CSV.
+	nulls       []string
+	NullRule    catalog.NullRule
+	hasNullRows bool // see emitter.Content.NullRows
 	// These are set only for CSV in topics.
-	separator byte
-	columns   []string
+	dialect csvscan.Dialect
+	columns []string
 	// These apply only to files. content guides the detection of their format. For optional and WholeTo, see
 	// catalog.Format.
 	content  emitter.Content
@@ -84,8 +75,8 @@ func (b *reader) decode(n *setting.Node, what string) Decode {
 		d.at = v.At
 		switch op, settings := v.Operator(); {
 		case op == "csv":
-			d.Kind, d.nulls = "csv", settings.Get("null_values").Texts()
-			d.unquotedNulls = settings.Has("nulls")
+			d.Kind = "csv"
+			d.readNulls(settings)
 		case settings != nil:
 			d.Kind, d.Settings = op, settings
 		default:
@@ -130,7 +121,7 @@ var encodings = map[string]catalog.Encoding{
 // Format converts the settings decode and types. It checks the declared fields against the header line, if any.
 func (d *Decode) Format(r *diag.Reporter, header []string) catalog.Format {
 	owner := "the file has"
-	if d.separator != 0 {
+	if d.inCSVTopic() {
 		owner = "the records have"
 		header = d.columns
 	}
@@ -140,10 +131,13 @@ func (d *Decode) Format(r *diag.Reporter, header []string) catalog.Format {
 		}
 	}
 	f := catalog.Format{Encoding: encodings[d.Kind], Types: DeclaredFields(d.Types), Header: header, Nulls: d.nulls}
-	f.Separator = d.separator
+	f.Dialect = d.dialect
 	f.Optional = d.optional
 	f.WholeTo = d.WholeTo
-	f.UnquotedNulls = d.unquotedNulls
+	f.NullRule = d.NullRule
+	if d.inCSVTopic() && d.NullRule == catalog.NullsUnstated {
+		f.NullRule = catalog.NullsUnquoted
+	}
 	if d.Kind == ReplicatedRows {
 		replicatedFormat(&f)
 	} else if d.Kind == Serialized {
@@ -152,15 +146,13 @@ func (d *Decode) Format(r *diag.Reporter, header []string) catalog.Format {
 	} else if d.Changes != nil {
 		d.changeFormat(&f)
 	} else if s := d.Schema; s != nil {
-		f.Schema = catalog.Schema{Has: s.has, NewDecoder: s.Schemas().NewDecoder}
-		if s.container && s.avro == nil {
-			f.Schema.Missing = schemacodec.MissingInFile
-		} else if s.Registry != nil && s.avro == nil && s.proto == nil {
-			f.Schema.Missing, f.Schema.Header = s.Schemas().MissingInRegistry, schemaid.Header(s.format == "protobuf")
-		} else if s.avro != nil {
-			f.Schema.Missing = func(_, paths []string) map[string]string { return s.avro.Missing(paths) }
-		} else if s.proto != nil {
-			f.Schema.Missing = func(_, paths []string) map[string]string { return s.proto.Missing(paths) }
+		schemas := s.Schemas()
+		f.Schema = catalog.Schema{
+			Has: s.has, NewDecoder: schemas.NewDecoder, Missing: schemas.Missing, InSchema: schemas.InSchema,
+			OfEachFile: s.container && s.avro == nil,
+		}
+		if s.Registry != nil && s.avro == nil && s.proto == nil {
+			f.Schema.Header = schemaid.Header(s.format == "protobuf")
 		}
 		for _, sf := range s.fields() {
 			f.Schema.Fields = append(f.Schema.Fields, types.Field{Name: sf.Name, Type: types.Of(sf.Type.Kind)})
@@ -174,6 +166,10 @@ func (d *Decode) Format(r *diag.Reporter, header []string) catalog.Format {
 		f.Key.Times = timeFormats(d.Types, expr.Key+".")
 		if d.key.Kind == Serialized {
 			d.checkSerializedFields(r)
+		}
+		if d.key.Kind == "csv" {
+			f.Key.Schema.Has = func(path string) bool { return slices.Contains(d.key.columns, path) }
+			d.checkKeyCells(r)
 		}
 	}
 	return f
@@ -193,13 +189,13 @@ func (d *Decode) Text() string {
 	if d.serializer != "" {
 		text += " " + string(d.serializer)
 	}
-	if d.separator != 0 {
-		text += fmt.Sprintf(" separator %q columns %q", d.separator, d.columns)
+	if d.inCSVTopic() {
+		text += " " + d.dialect.Describe(d.columns)
 	}
 	if len(d.nulls) > 0 {
 		text += fmt.Sprintf(" nulls %q", d.nulls)
 	}
-	if d.unquotedNulls {
+	if d.NullRule == catalog.NullsUnquoted || d.inCSVTopic() && d.NullRule != catalog.NullsListed {
 		text += " nulls unquoted"
 	}
 	if d.Schema != nil {

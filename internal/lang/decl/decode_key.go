@@ -9,11 +9,11 @@ import (
 
 func decodeKeyField() *setting.Field {
 	return &setting.Field{
-		Name: "decode_key", Kind: setting.Enum, Enum: []string{"json", "avro", "protobuf", Serialized},
+		Name: "decode_key", Kind: setting.Enum, Enum: []string{"json", "csv", "avro", "protobuf", Serialized},
 		Default: "none", Example: "decode_key: json",
 		Doc: "The key format: as for `decode`, or `kafka` for Java's serializers. Key fields are `_key.NAME`, " +
 			"also in `types`; a key that is a single value is `_key.value`.",
-		EnumOr: &setting.Field{Kind: setting.Object, Fields: append(schemaFormats(), serializedField())},
+		EnumOr: &setting.Field{Kind: setting.Object, Fields: append(schemaFormats(), csvKeyField(), serializedField())},
 	}
 }
 
@@ -37,12 +37,14 @@ func decodeKeyOf(n *setting.Node) *Decode {
 	return &Decode{at: n.At, Kind: n.Text}
 }
 
-// readKeySchema reads the schema of a source's keys, if they have one.
+// readKeySchema reads the schema or the cells of a source's keys, if they have any.
 func (b *reader) readKeySchema(s *Source, dir string) {
 	switch d := s.Decode.key; {
 	case d == nil:
 	case s.connector == "file":
 		b.Add(d.at, "remove decode_key", "%s: the records of files have no keys", phrase.Source(s.Name))
+	case d.Kind == "csv":
+		b.readCSVKey(&s.Decode)
 	case d.Kind == "avro" || d.Kind == "protobuf":
 		d.Schema = b.schema(d.Kind, d.Settings, d.at, dir, "the key of source "+s.Name)
 	}

@@ -3,9 +3,9 @@ package decl
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tridentd/tridentd/connect/schema"
 	"github.com/tridentd/tridentd/internal/base/phrase"
@@ -80,9 +80,11 @@ type Encode struct {
 	Subject  *schema.Subject // nil if records have no schema ID
 	derived  *derivation     // nil unless the schema is derived from the sink's columns
 
-	Serializer serde.Serializer    // empty unless the form is kafka
-	Separator  byte                // 0 unless the form is csv, and the sink writes to Kafka
-	Columns    []schemacodec.Field // those of such CSV
+	Serializer serde.Serializer         // empty unless the form is kafka
+	Separator  byte                     // 0 unless the form is csv, and the sink writes to Kafka
+	Columns    []schemacodec.Field      // those of such CSV
+	units      map[string]time.Duration // of the times that such CSV writes as numbers, by field
+	isLocal    func(field string) bool  // reports whether such CSV writes times without a zone; nil for never
 }
 
 func encodeOf(n *setting.Node) Encode {
@@ -108,7 +110,7 @@ func (d *Encode) text() string {
 	case d.Serializer != "":
 		return d.Form + " " + string(d.Serializer)
 	case d.Separator != 0:
-		return fmt.Sprintf("%s separator %q", d.Form, d.Separator)
+		return d.csvText()
 	case d.Schema == nil:
 		return d.Form
 	}
@@ -212,7 +214,7 @@ func (d *Encode) rowWriterOf(fields []schemacodec.Field, cols []*vec.Column) (ca
 	case d.Serializer != "":
 		return serializedWriter{d.Serializer, cols[0]}, nil
 	case d.Separator != 0:
-		return &csvWriter{separator: d.Separator, columns: cols}, nil
+		return d.newCSVWriter(fields, cols), nil
 	case d.IsBare():
 		w, err := schemacodec.NewAvroWriter(d.Schema.avro, fields, cols)
 		return schemacodec.BareWriter{Avro: w}, err

@@ -21,15 +21,15 @@ const textKey = "text"
 
 func encodeKeyField() *setting.Field {
 	return &setting.Field{
-		Name: "encode_key", Kind: setting.Enum, Enum: []string{textKey, "avro", "protobuf", Serialized},
+		Name: "encode_key", Kind: setting.Enum, Enum: []string{textKey, "csv", "avro", "protobuf", Serialized},
 		Default: "`text`; for a `bytea` in SQL, `kafka`",
 		Example: "encode_key: {avro: {schema: key.avsc}}",
 		Doc:     "The format of a Kafka sink's `key`. See [Written keys](formats.md#written-keys).",
-		EnumOr:  &setting.Field{Kind: setting.Object, Fields: append(encodeFormats("key"), serializedField())},
+		EnumOr:  &setting.Field{Kind: setting.Object, Fields: append(encodeFormats("key"), encodeCSVField(), serializedField())},
 	}
 }
 
-// EncodeKey says how a Kafka sink writes its keys, with a schema or a serializer.
+// EncodeKey says how a Kafka sink writes its keys, with a schema, a serializer or as CSV.
 type EncodeKey struct {
 	Encode
 	Fields []KeyField
@@ -63,6 +63,10 @@ func (b *reader) readEncodeKey(s *Sink, n *setting.Node) {
 	case k.Form == "" || s.Key == nil: // the mistake has been reported
 	case k.Form == Serialized:
 		b.readSerializedKey(s, k, n)
+	case k.Form == "csv":
+		b.readCSVOptions(&k.Encode)
+		k.Fields = keyFields(s.Key, nil)
+		s.EncodeKey = k
 	case k.settings == nil:
 		file := map[string]string{"avro": "key.avsc", "protobuf": "key.proto"}[k.Form]
 		b.Advise(n.At, phrase.Option("encode_key."+k.Form+".schema", file),
@@ -100,7 +104,9 @@ func keyFields(key *Expr, schema *Schema) (all []KeyField) {
 // Kafka compares keys as bytes, so a tombstone does not delete a record whose key was encoded differently. The hidden
 // fields therefore have a digest of the encoding in their names, and a migration sees a new encoding as a new key.
 func (k *EncodeKey) hideIn(c *Changes) {
-	slices.SortFunc(k.Fields, func(a, b KeyField) int { return strings.Compare(a.Name, b.Name) })
+	if k.Separator == 0 { // the cells of CSV go by their order
+		slices.SortFunc(k.Fields, func(a, b KeyField) int { return strings.Compare(a.Name, b.Name) })
+	}
 	encoding := []string{k.text()}
 	if k.Subject != nil { // even a new description in the file can give the schema a new ID
 		encoding = append(encoding, strings.Join(strings.Fields(k.Schema.source), ""))
@@ -123,7 +129,7 @@ func (s *Sink) ConvertKey(f KeyField, x *scalar.Expr) *scalar.Expr {
 	case t.Elem().IsDocument() && s.EncodeKey.classOf(f.Name) == schemacodec.ObjectField:
 		return sqlfunc.DocumentValue(x)
 	}
-	return cmp.Or(s.EncodeKey.convertLength(f.Name, t, x), x)
+	return cmp.Or(s.EncodeKey.convertForCSV(f.Name, t, x), s.EncodeKey.convertLength(f.Name, t, x), x)
 }
 
 // CheckKey checks that keys with the given fields fit the schema of encode_key.
@@ -131,6 +137,10 @@ func (s *Sink) CheckKey(r *diag.Reporter, fields []schemacodec.Field) {
 	k := s.EncodeKey
 	if k.Serializer != "" {
 		s.checkSerialized(r, &k.Encode, "key", fields[0])
+		return
+	}
+	if k.Separator != 0 {
+		s.checkUnits(r, &k.Encode, fields)
 		return
 	}
 	at := k.settings.Get("schema").At

@@ -87,7 +87,7 @@ func (in fileInput) content() emitter.Content {
 	if in.holdsJSON() {
 		return emitter.Content{JSON: true}
 	}
-	c := emitter.Content{Nulls: in.decode.unquotedNulls}
+	c := emitter.Content{Nulls: in.decode.NullRule == catalog.NullsUnquoted, NullRows: in.decode.hasNullRows}
 	optional := in.settings.Get("optional_columns").Texts()
 	for _, t := range in.decode.Types {
 		name := catalog.DataName(t.Name)

@@ -21,7 +21,7 @@ func writtenPaths(root *setting.Node) []*setting.Node {
 	}
 	paths := []*setting.Node{root.Get("savepoints").Get("to")}
 	for _, t := range targets {
-		paths = append(paths, t.Get("file").Get("dir"), t.Get("sqlite").Get("path"))
+		paths = append(paths, t.Get("file").Get("dir"), t.Get("sqlite").Get("path"), t.Get("iceberg").Get("catalog"))
 	}
 	return paths
 }

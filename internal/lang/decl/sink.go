@@ -8,12 +8,16 @@ import (
 	"github.com/tridentd/tridentd/connector"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/relname"
+	"github.com/tridentd/tridentd/internal/base/vec"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
+	"github.com/tridentd/tridentd/internal/format/icebergrow"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
 	"github.com/tridentd/tridentd/internal/lang/connectors"
 	"github.com/tridentd/tridentd/internal/lang/diag"
 	"github.com/tridentd/tridentd/internal/lang/expr"
 	"github.com/tridentd/tridentd/internal/lang/setting"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/sink/sqlsink"
 )
 
@@ -40,8 +44,8 @@ func sinkField() *setting.Field {
 		{
 			Name: "fields", Kind: setting.List, Item: &setting.Field{Kind: setting.FieldRef},
 			Default: "all known fields", Example: "fields: [id, amount]",
-			Doc: "The fields to write, in order. Known fields come from `types`, a file header or steps; undeclared " +
-				"JSON fields must be listed.",
+			Doc: "The fields to write, in order. Known fields come from `types`, a file header or steps. Without " +
+				"the setting, a record with any other field stops the run.",
 		},
 	})}
 }
@@ -73,6 +77,12 @@ type Sink struct {
 	BySlots   *setting.Node // the setting delivered_by, if it is slots
 	Changes   *Changes      // nil unless the sink takes changes; from then names their stream
 
+	// DroppedBySource has an entry for each source whose whole records reach a sink without Fields. The entry lists the
+	// fields that steps drop on the way. Only YAML sets it.
+	DroppedBySource map[string][]string
+	// ImplicitFields lists the fields that such a sink writes, if the records can also have undeclared ones.
+	ImplicitFields []string
+
 	// Declaration.Connect sets these.
 	Target   connector.Sink // nil after a problem
 	Describe string         // the target's own description
@@ -82,12 +92,16 @@ type Sink struct {
 	Locale     sqlfunc.Locale
 	MinimalKey []string // see sinkport.Form
 	ByteaKey   bool     // see plan.SinkTraits
+	OmittedKey *plan.OmittedKey
 	// ScaleLimits has the largest scale of each numeric column whose scale varies, where that is known.
 	ScaleLimits map[string]int
 
+	keepsSuffix    bool                         // see plan.KeptSuffix
+	statedKey      *expr.Expr                   // Key as the file has it, before Changes hides it
 	statesChanges  bool                         // it has the setting changes, valid or not
 	decimalNumbers bool                         // it writes JSON with json_decimals: number
 	columnTypes    map[string]sqlsink.FieldType // the column types of a table; CheckFields fills it
+	iceberg        *icebergrow.Layout           // nil unless the table is in Iceberg; CheckFields adds the columns
 }
 
 func (b *reader) sink(name string, n *setting.Node) *Sink {
@@ -125,6 +139,7 @@ func (b *reader) sink(name string, n *setting.Node) *Sink {
 		b.readEncodeCSV(s)
 		if k := s.Settings.Get("key"); k != nil && k.Field.Kind == setting.Expr {
 			s.Key = &b.AppendExpr(nil, "key", k)[0]
+			s.statedKey = s.Key.Parsed
 		}
 	}
 	b.readDecimals(s, n.Get(jsonDecimals))
@@ -166,14 +181,17 @@ func (s *Sink) Destination() string {
 	switch {
 	case s.File != nil:
 		parts = append(parts, string(s.File.format.Form))
-		if s.File.micros {
+		if s.File.parquet.setsMicros() {
 			parts = append(parts, "time_unit us")
 		}
-		if s.File.sqlTypes != nil {
+		if s.File.parquet.setsSQLTypes(true) {
 			parts = append(parts, "sql_types")
 		}
 		if s.File.By != nil {
 			parts = append(parts, fmt.Sprintf("by %s of %s", s.File.Unit, s.File.By.Text))
+		}
+		if columns := setting.TextsOf(s.File.partitionBy); len(columns) > 0 {
+			parts = append(parts, "partitioned by "+strings.Join(columns, " and "))
 		}
 	case !s.Table:
 		parts = append(parts, s.Encode.text())
@@ -233,6 +251,7 @@ func (s *Sink) Output() connectors.Output {
 	}
 	if s.Table {
 		columns := setting.TextsOf(s.Fields)
+		o.Layout = s.iceberg
 		o.Documents, o.Types = s.documents(columns), s.columnTypes
 		o.JSONB = slices.DeleteFunc(slices.Clone(columns), func(name string) bool { return !s.SQLTypes[name].IsDocument() })
 	}
@@ -246,11 +265,18 @@ func (s *Sink) Output() connectors.Output {
 func (s *Sink) RemovalKey() []string { return s.Settings.Get("key").Texts() }
 
 // NewValidator returns a function that rejects an encoded row that the sink cannot store; nil if it stores any.
-func (s *Sink) NewValidator() func(row []byte) error {
+func (s *Sink) NewValidator(columns map[string]*vec.Column) catalog.Validator {
+	if s.iceberg != nil {
+		return s.icebergValidator(columns)
+	}
 	if s.File == nil {
 		return nil
 	}
-	return s.File.format.Fits()
+	fits := s.File.validator()
+	if fits == nil {
+		return nil
+	}
+	return func(_ int, encoded []byte) error { return fits(encoded) }
 }
 
 // CheckFields checks that the sink can write rows with these fields. It is called once for each path that leads to
@@ -265,6 +291,9 @@ func (s *Sink) CheckFields(r *diag.Reporter, fields []schemacodec.Field, from st
 	}
 	if s.Table {
 		s.tableTypes(fields)
+	}
+	if s.iceberg != nil {
+		s.icebergColumns(r, fields, from)
 	}
 	if s.File != nil {
 		s.fileColumns(r, fields, from)
@@ -282,6 +311,9 @@ func (b *reader) tableRows(s *Sink, entry *setting.Node) {
 	}
 	if f := s.Settings.Get("columns"); f != nil {
 		s.Fields = f.List
+	}
+	if s.Connector == "iceberg" {
+		s.iceberg = &icebergrow.Layout{Key: s.RemovalKey(), NotNull: s.RemovalKey()}
 	}
 	if r := s.Settings.Get("delete_if"); r != nil {
 		s.Remove = &b.AppendExpr(nil, "delete_if", r)[0]

@@ -28,9 +28,13 @@ func (s *Sink) tableTypes(fields []schemacodec.Field) {
 // Form says how the sink writes its rows. It is complete once CheckFields has seen all paths.
 func (s *Sink) Form() sinkport.Form {
 	form := sinkport.Form{Types: map[string]sinkport.Type{}, MinimalKey: s.MinimalKey, Zone: s.Zone()}
-	form.SQLTypes = s.File != nil && s.File.sqlTypes != nil
+	form.SQLTypes = s.writesSQLTimes()
+	form.HasLocalKey = s.LocalKey() != nil
 	if s.hasFiles(filesink.FormParquet) {
 		form.Parquet = s.File.typeSettings()
+		form.ParquetColumns = s.File.parquetTypeNames()
+	}
+	if s.File != nil {
 		form.Dir = s.File.dir
 	}
 	if s.Table {

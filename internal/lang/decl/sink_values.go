@@ -19,6 +19,9 @@ func (s *Sink) Convert(field rel.Column) *scalar.Expr {
 	if cast := s.inZone(field.Name, output); cast != nil {
 		return cast
 	}
+	if cell := s.Encode.convertForCSV(field.Name, t, output); cell != nil {
+		return cell
+	}
 	switch {
 	case t.Elem() == sqlfunc.JSON && s.WritesDocumentText(t):
 		return sqlfunc.ExactText(output)
@@ -26,6 +29,8 @@ func (s *Sink) Convert(field rel.Column) *scalar.Expr {
 		return sqlfunc.DocumentText(output)
 	case s.WritesDocumentValue(field.Name, t):
 		return sqlfunc.DocumentValue(output)
+	case t.Elem() == sqlfunc.Bytea && s.writesAllSQLTypes():
+		return sqlfunc.FromOutput(output, t)
 	case s.WritesBytes(t), s.Encode.hasType(field.Name, t), s.Encode.serializes(t):
 		return sqlfunc.FromOutput(output, t)
 	}
@@ -64,7 +69,7 @@ func (s *Sink) WritesDocumentText(t sqlfunc.Type) bool {
 	switch {
 	case !t.Elem().IsDocument():
 		return false
-	case s.Connector == "postgres", s.hasFiles(filesink.FormParquet), s.Encode.derived != nil:
+	case s.Connector == "postgres", s.iceberg != nil, s.hasFiles(filesink.FormParquet), s.Encode.derived != nil:
 		return true
 	}
 	return !t.Array && (s.Connector == "sqlite" || s.hasFiles(filesink.FormCSV) || s.Encode.Separator != 0)

@@ -15,8 +15,13 @@ import (
 
 // This file holds the setting `types` of sources and static tables.
 
+// epochTypes returns the types of times that are written as numbers since 1970.
+func epochTypes() []string {
+	return []string{"timestamp_s", "timestamp_ms", "timestamp_us", "timestamp_ns", "timestamp_days"}
+}
+
 func typesField() *setting.Field {
-	epochs := []string{"timestamp_s", "timestamp_ms", "timestamp_us", "timestamp_ns", "timestamp_days"}
+	epochs := epochTypes()
 	return &setting.Field{
 		Name: "types", Kind: setting.Map, Keys: setting.FieldRef,
 		Example: "types: {amount: decimal, placed_at: timestamp}",

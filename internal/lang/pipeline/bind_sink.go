@@ -16,6 +16,7 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/bind"
 	"github.com/tridentd/tridentd/internal/lang/decl"
 	"github.com/tridentd/tridentd/internal/lang/setting"
+	"github.com/tridentd/tridentd/internal/plan"
 )
 
 // AddWrite adds a node to the plan that writes the rows of e to a sink. It does not modify e.
@@ -37,6 +38,7 @@ func (b *Binder) write(s *decl.Sink, e *bind.Env) *rel.Write {
 		w.Text = s.Encode.Form == "string"
 	} else {
 		names = b.sinkFields(s, e)
+		b.checkLostFields(s, e, names)
 	}
 	for _, name := range names {
 		column, _ := e.Column(name)
@@ -131,6 +133,25 @@ func (b *Binder) sinkFields(s *decl.Sink, e *bind.Env) []string {
 	return all
 }
 
+// checkLostFields makes the sources whose records reach a sink on a path check that it writes all their fields.
+func (b *Binder) checkLostFields(s *decl.Sink, e *bind.Env, written []string) {
+	if !e.Open() {
+		return
+	}
+	isKept := func(k plan.KeptDefault) bool { return k.Sink == s.Name && k.What == plan.KeptFields }
+	for name, dropped := range s.DroppedBySource { // order: the sources are independent
+		source := b.Catalog.Sources[name]
+		if source == nil || e.Source != nil && e.Source.Scan.Source != name {
+			continue
+		}
+		s.ImplicitFields = append(s.ImplicitFields, written...)
+		if !slices.ContainsFunc(b.Kept.KeptDefaults, isKept) {
+			sink := catalog.SinkWithoutFields{Name: s.Name, Written: written, Dropped: dropped}
+			source.Format.SinksWithoutFields = append(source.Format.SinksWithoutFields, sink)
+		}
+	}
+}
+
 // folderTime returns the column of the timestamp that selects a row's directory.
 func (b *Binder) folderTime(by *setting.Node, e *bind.Env) rel.ColumnID {
 	f, ok := e.Column(by.Text)
@@ -161,7 +182,7 @@ func (b *Binder) record(s *decl.Sink, w *rel.Write, e *bind.Env) {
 		return bound
 	}
 	w.Topic = typed(d.Topic, "a string", "convert it with string()", vec.String, vec.Bytes)
-	w.Timestamp = typed(d.Timestamp, "a timestamp", "convert it with timestamp()", vec.Time)
+	w.Timestamp = s.RecordTime(typed(d.Timestamp, "a timestamp", "convert it with timestamp()", vec.Time))
 	for _, h := range d.Headers {
 		x, _ := b.Typed(h, e)
 		if s.IsBytea(h) {

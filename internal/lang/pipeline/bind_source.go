@@ -25,7 +25,13 @@ func (b *Binder) NewSource(d *decl.Source) *bind.Source {
 	b.checkTransactions(d)
 	s.Scan.FailsViews = b.failsViews(d)
 	n := d.TimeField
-	if n == nil || d.TimeDigest != "" {
+	if n == nil {
+		return s
+	}
+	if d.TimeExpr == nil {
+		b.Catalog.Sources[d.Name].TimeField = n.Text
+	}
+	if d.TimeDigest != "" {
 		return s
 	}
 	if d.TimeExpr != nil {

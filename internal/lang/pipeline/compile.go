@@ -7,6 +7,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/client/receiver"
 	"github.com/tridentd/tridentd/internal/compile/stages"
+	"github.com/tridentd/tridentd/internal/op/filecolumns"
 	"github.com/tridentd/tridentd/internal/op/vecop"
 	"github.com/tridentd/tridentd/internal/plan"
 )
@@ -111,6 +112,7 @@ func (p *Pipeline) compileWith(copies []string) (*plan.Plan, error) {
 	pl.SinkTraits = p.sinkTraits()
 	p.planTransactions(pl)
 	p.watchColumns(pl, computed.LostColumnRemedy)
+	filecolumns.Watch(pl)
 	p.Computation.Correct(pl)
 	pl.SetStepPolicies(computed.Policies)
 	pl.SetRejectedRetention(d.Rejected)
@@ -120,7 +122,7 @@ func (p *Pipeline) compileWith(copies []string) (*plan.Plan, error) {
 
 // compileFor implements plan.Compiler. If the choices affect the relational plan, it parses the file's text again.
 func (p *Pipeline) compileFor(c plan.Choices) (*plan.Plan, error) {
-	if len(c.QueryPlans)+len(c.Separate) == 0 && c.Joins.IsZero() {
+	if len(c.QueryPlans)+len(c.Separate)+len(c.KeptEmptyTexts)+len(c.KeptDefaults) == 0 && c.Joins.IsZero() {
 		return p.compileWith(c.Copies)
 	}
 	kept := Choices{Choices: c, Adopted: p.Binder.Kept.Adopted, Import: p.Binder.Kept.Import}

@@ -29,6 +29,12 @@ func (p *Pipeline) definition(computed Description) *plan.Definition {
 		if s.Decode.Changes != nil && slices.ContainsFunc(s.Decode.Types, zoned) {
 			part.Settings = append(part.Settings, cdc.ZoneSetting)
 		}
+		if nulls := string(s.Decode.NullRule); nulls != "" && s.Decode.InSQL {
+			part.Settings = append(part.Settings, plan.Setting{Name: plan.NullsSetting, Value: nulls, Optional: true})
+		}
+		if s.Decode.StatesDecimalPoint() {
+			part.Settings = append(part.Settings, plan.Setting{Name: "decimal", Value: "point", Policy: true})
+		}
 		if s.Decode.SkipTombstones {
 			part.Settings = append(part.Settings, plan.Setting{Name: "tombstones", Value: "skip", Policy: true})
 		}

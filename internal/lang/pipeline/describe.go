@@ -31,6 +31,12 @@ func (p *Pipeline) text(computed Description) string {
 				b.WriteString(" on_idle advance")
 			}
 		}
+		if s.Decode.NullRule == plan.NullsByColumn {
+			b.WriteString("; nulls " + plan.NullsByColumn)
+		}
+		if s.Decode.StatesDecimalPoint() {
+			b.WriteString("; decimal point")
+		}
 		if s.Decode.SkipTombstones {
 			b.WriteString("; tombstones skip")
 		}
@@ -47,7 +53,15 @@ func (p *Pipeline) text(computed Description) string {
 	}
 	b.WriteString(computed.Text)
 	for _, s := range p.Decl.Sinks {
-		fmt.Fprintf(&b, "sink %s: %s\n", s.Name, s.Text())
+		fmt.Fprintf(&b, "sink %s: %s", s.Name, s.Text())
+		// A new directory can change these two, and a replay must not apply that to earlier batches.
+		if s.DropsSuffix() {
+			b.WriteString("; local times")
+		}
+		if s.WritesBinaryColumns() {
+			b.WriteString("; binary columns")
+		}
+		b.WriteByte('\n')
 	}
 	if d := p.Decl.Dead; d != nil {
 		fmt.Fprintf(&b, "dead letters: %s, %s\n", p.Decl.Dead.Sink.Describe, d.Limit.Definition())

@@ -90,6 +90,7 @@ func parse(
 		return nil, err
 	}
 	d.ReadFiles(f.ExprReader, src, spelling)
+	d.KeepDefaults(kept.KeptDefaults)
 	p := &Pipeline{Decl: d, Binder: newBinder(f.ExprReader, d, kept), Computation: c, functions: functions}
 	p.compiling = new(sync.Mutex)
 	p.parseOther = func(text string) (*Pipeline, error) { return Parse(l, name, []byte(text), opts) }

@@ -28,6 +28,7 @@ func receivedOf(s *decl.Source) *plan.Received {
 	db, _ := r.Server.(pgsource.Database)
 	r.Table.Follows = db.Follow
 	r.Table.IgnoresRowSecurity = db.IgnoreRowSecurity
+	r.Table.IgnoresChildren = db.IgnoreChildren
 	r.Table.ComparesAsText = db.CompareAsText
 	if s.Decode.InSQL {
 		r.ColumnLayouts = columnLayouts(s.Decode)

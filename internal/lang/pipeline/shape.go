@@ -4,6 +4,7 @@ import (
 	"github.com/tridentd/tridentd/emitter/kafka"
 	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/compile/rel"
+	"github.com/tridentd/tridentd/internal/format/csvscan"
 )
 
 // Shape describes the encoding of the records of a source, or of the rows of a static table.
@@ -14,6 +15,7 @@ type Shape struct {
 	Nulls   []string // csv: strings that are read as null
 
 	Separator  byte   // csv in a topic: what separates the cells; otherwise 0
+	NoQuotes   bool   // csv in a topic: every quote is text
 	Serializer string // kafka: the serializer, such as long
 }
 
@@ -42,7 +44,10 @@ func recordShape(decode string, f *catalog.Format, columns rel.SourceColumns) Sh
 		decode = "json" // the envelope of a change event, or a row as tests write it
 	}
 	s := Shape{Decode: decode, Columns: f.Header, Exact: f.Header != nil, Nulls: f.Nulls}
-	s.Separator = f.Separator
+	if f.InTopic() {
+		s.Separator = f.Dialect.Sep()
+		s.NoQuotes = f.Dialect.Quotes == csvscan.NoQuotes
+	}
 	s.Serializer = string(f.Serializer)
 	if !s.Exact {
 		for _, c := range columns {

@@ -41,6 +41,9 @@ func (p *Pipeline) planSinks() []*catalog.Sink {
 			}
 		}
 		out.WritesNumbers = s.WritesNumbers
+		out.WritesLocalTime = s.WritesLocalTime
+		out.LocalKey = s.LocalKey()
+		out.LocalHeaders = s.LocalHeaders()
 		out.Convert, out.Connector.BySlots = s.Convert, s.BySlots != nil
 		if s.File != nil {
 			out.Folder = func(at time.Time) string { return filesink.Folder(at, s.File.Unit) }
@@ -59,11 +62,14 @@ func (p *Pipeline) planSinks() []*catalog.Sink {
 func (p *Pipeline) sinkTraits() map[string]plan.SinkTraits {
 	all := map[string]plan.SinkTraits{}
 	for _, s := range p.Decl.Sinks {
-		onServer := slices.Contains([]string{"kafka", "postgres", "redis"}, s.Connector)
+		onServer := slices.Contains([]string{"kafka", "postgres", "redis"}, s.Connector) ||
+			s.Connector == "iceberg" && !plan.IsLocal(s.Target)
 		traits := plan.SinkTraits{
 			Destination: s.Destination(), Rows: p.upsertedRows(s), SharedRows: p.sharedRows(s), OnServer: onServer,
+			Keepable:      s.Keepable(),
 			ImpliedUpsert: s.Changes != nil && s.Changes.Implied,
 			ByteaKey:      s.ByteaKey, ByteaHeaders: slices.ContainsFunc(s.Record.Headers, s.IsBytea),
+			OmittedKey: s.OmittedKey,
 		}
 		if s.Table {
 			traits.TableKey = s.RemovalKey()

@@ -2,6 +2,7 @@ package setting
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/tridentd/tridentd/internal/lang/diag"
 )
@@ -63,9 +64,10 @@ func standIn(object, key string, inSink bool, cause error) (_ string, ok bool) {
 		return "", false
 	case key == "url" && (object == "postgres" || object == "redis"):
 		return object + "://" + host, true
-	case key == "url", key == "token_url":
+	case key == "url", key == "token_url", key == "catalog":
 		return "https://" + host, true
-	case key == "client_id", object == "sasl" && key == "scope":
+	case key == "client_id", object == "sasl" && key == "scope",
+		object == "iceberg" && slices.Contains([]string{"warehouse", "storage", "scope", "signing_region"}, key):
 		return "unset", true
 	case object == "sasl" && key == "extensions":
 		return "unset=unset", true

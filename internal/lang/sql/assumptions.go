@@ -45,7 +45,10 @@ func (s *script) describeAssumptions(sources []*plan.Received) {
 		t.Namesakes = namesakes
 		t.Complete = slices.Contains(s.complete, t.Source)
 		t.ReadWhole = all[sqlexpr.Assumption{Kind: sqlexpr.AllColumns, Of: t.Source}]
-		t.ReadWithChildren = all[sqlexpr.Assumption{Kind: sqlexpr.NoChildren, Of: t.Source}]
+		t.QueriesChooseChildren = true
+		if !t.IgnoresChildren {
+			t.ReadWithChildren = all[sqlexpr.Assumption{Kind: sqlexpr.NoChildren, Of: t.Source}]
+		}
 		t.ReadInOrder = all[sqlexpr.Assumption{Kind: sqlexpr.SameOrder, Of: t.Source}]
 		t.ReadByPosition = all[sqlexpr.Assumption{Kind: sqlexpr.SamePositions, Of: t.Source}]
 		t.Order = s.declaredOrder(t.Source)

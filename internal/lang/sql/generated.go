@@ -20,6 +20,17 @@ func generateTime(t *sqlfile.Table, source *bind.Source, table *lower.Table) {
 	}
 }
 
+// generatedColumns returns plan.Source.Generated.
+func generatedColumns(t *sqlfile.Table) (names []string) {
+	for _, c := range t.ComputedColumns {
+		names = append(names, c.Name)
+	}
+	if t.GeneratedTime != nil && !t.Changes() {
+		names = append(names, t.Time)
+	}
+	return names
+}
+
 // timeDigest returns decl.Source.TimeDigest.
 func timeDigest(t *sqlfile.Table) string {
 	if t.GeneratedTime == nil {

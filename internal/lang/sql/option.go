@@ -71,6 +71,9 @@ func (s *script) put(to *option, o sqlfile.Option) {
 	}
 }
 
+// listsOfNames are the options whose values may be separated by commas, apart from those that list fields.
+var listsOfNames = []string{"topics", "columns", "optional_columns"}
+
 // reading returns the function that checks an option, and all that is below it.
 func (s *script) reading(r *setting.Reader, o *option) setting.ReadFunc {
 	return func(f *setting.Field, what string, keyAt diag.Pos) *setting.Node {
@@ -81,7 +84,7 @@ func (s *script) reading(r *setting.Reader, o *option) setting.ReadFunc {
 			return r.Read(f, what, s.mapping(r, o), keyAt)
 		}
 		values := o.values
-		if f.Kind == setting.List && (f.Item.Kind == setting.FieldRef || f.Name == "topics") {
+		if f.Kind == setting.List && (f.Item.Kind == setting.FieldRef || slices.Contains(listsOfNames, f.Name)) {
 			values = o.splitValues()
 		}
 		return s.readingValues(r, values)(f, what, keyAt)

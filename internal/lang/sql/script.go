@@ -63,7 +63,8 @@ type script struct {
 
 	declaredHints algebra.Hints // for the queries that have no stored plan
 
-	formerKeys plan.SinkKeys // see pipeline.Choices.SinkKeys
+	formerKeys     plan.SinkKeys // see pipeline.Choices.SinkKeys
+	keptEmptyTexts []string      // see plan.Choices.KeptEmptyTexts
 
 	layers layers
 	// A reader must arrive at the operators of the views that have been planned so far. Otherwise it would compute them
@@ -146,6 +147,7 @@ type query struct {
 
 	minimalKey []string // see sinkport.Form
 	byteaKey   bool     // see plan.SinkTraits
+	omittedKey *plan.OmittedKey
 
 	// These are set if planWithKey has added a key, or checks one.
 	sinkKey *algebra.SinkKey
@@ -171,6 +173,7 @@ func readStatements(r *diag.Reporter, functions *scalar.Functions, kept pipeline
 	s := &script{Reporter: r, content: source.Read(nil), functions: functions}
 	s.input = source
 	s.formerKeys = kept.SinkKeys
+	s.keptEmptyTexts = kept.KeptEmptyTexts
 	s.localeUses = newLocaleUses(source, s.content.Locale)
 	s.content.Declarations.Zoned = s.localeUses.zone
 	for _, e := range s.content.Errors {
@@ -374,13 +377,16 @@ func searchFor(f func(*scalar.Expr) bool) *algebra.Search {
 }
 
 // reads reports whether the plan reads a column of a table.
-func (q *query) reads(table, column string) bool {
-	return q.root.Contains(func(t *algebra.Node) bool {
+func (q *query) reads(table, column string) bool { return readsColumn(q.root, table, column) }
+
+// readsColumn is query.reads for any plan.
+func readsColumn(root *algebra.Node, table, column string) bool {
+	return root.Contains(func(t *algebra.Node) bool {
 		if t.Op == algebra.Reference {
 			return slices.Contains(t.Layer.ReadColumns()[table], column)
 		}
 		i := slices.IndexFunc(t.Into, func(c algebra.Column) bool { return c.Name == column })
 		return t.Op == algebra.Table && t.Name == table && i >= 0 &&
-			q.root.Contains(func(n *algebra.Node) bool { return slices.Contains(n.Uses(), t.Into[i].ID) })
+			root.Contains(func(n *algebra.Node) bool { return slices.Contains(n.Uses(), t.Into[i].ID) })
 	})
 }

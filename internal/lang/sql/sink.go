@@ -50,9 +50,10 @@ func (s *script) sink(root *option, g *setting.Field, q *query) {
 			"sink %s: %s is only for YAML, because a sink in SQL gets all changes of its query", q.Name, decl.NewValues)
 	}
 	w.isTable = connectors.TraitsOf(c.Name).Rows == connectors.AsColumns
+	writesCells := c.Name == "kafka" && format.Text == "csv"
 	if w.isTable {
 		target.below(q.At, "columns").imply(columns...)
-	} else if format.Text != "string" && format.Text != "bytes" && format.Text != decl.Serialized {
+	} else if !writesCells && format.Text != "string" && format.Text != "bytes" && format.Text != decl.Serialized {
 		entry.below(q.At, "fields").imply(columns...)
 	}
 	if q.Key != nil && (w.isTable || c.Name == "kafka") {
@@ -72,6 +73,9 @@ func (s *script) sink(root *option, g *setting.Field, q *query) {
 			"add the option changes.op = 'op' to write each insert and delete as a row, or use a materialized view"+
 				q.finalAlternative(),
 			"the rows of sink %s can change, and the connector %s cannot replace or delete a row", q.Name, c.Name)
+	}
+	if writesCells {
+		w.implyCells(columns)
 	}
 	w.chooseSerializer()
 	w.chooseValueSerializer()
@@ -146,7 +150,7 @@ func (w sqlSink) isPlainKey(columns []string) bool {
 // checkNullsOfKey refuses a key that is written as JSON if it may hold both SQL's null and JSON's. Two rows would then
 // replace each other.
 func (q *query) checkNullsOfKey(connector string, key []string, columns []sqlquery.Column) *sqlfunc.Mistake {
-	allowsNulls := len(key) > 1 && connector != "sqlite"
+	allowsNulls := len(key) > 1 && connector != "sqlite" && connector != "iceberg"
 	for _, c := range columns {
 		hasBothNulls := c.Type.Elem() == sqlfunc.JSONB && (c.Type.Array || allowsNulls && !c.NotNull)
 		if hasBothNulls && connector != "postgres" && slices.Contains(key, c.Name) {
@@ -210,7 +214,24 @@ func (q *query) keyInPlan(connector string, written []string) ([]string, *sqlfun
 			mistake = q.checkNullsOfKey(connector, slices.Concat(key, written), q.ForKeys.Columns) // one of the two is nil
 		}
 	}
+	if mistake == nil && connector == "iceberg" {
+		mistake = q.checkIcebergKey(slices.Concat(key, written))
+	}
 	return key, mistake
+}
+
+// checkIcebergKey refuses a key with a type that cannot identify a row in Iceberg.
+func (q *query) checkIcebergKey(key []string) *sqlfunc.Mistake {
+	types := q.typesByName()
+	for _, name := range key {
+		if t := types[name]; t.Array || t == sqlfunc.Float4 || t == sqlfunc.Float8 {
+			return &sqlfunc.Mistake{
+				Msg:  fmt.Sprintf("column %s is in the key of sink %s, and a key in Iceberg cannot have the type %s", name, q.Name, t),
+				Hint: "remove the option key, or cast the column to numeric(p, s) or text",
+			}
+		}
+	}
+	return nil
 }
 
 // planForKeys returns a plan that shows the keys with an interval, a jsonb or an array; nil if there is none. See
@@ -281,6 +302,7 @@ func (s *script) declareForms(d *decl.Declaration) {
 		target.Locale = s.content.Locale
 		target.MinimalKey = q.minimalKey
 		target.ByteaKey = q.byteaKey
+		target.OmittedKey = q.omittedKey
 		if q.Bound != nil {
 			target.ScaleLimits = q.Bound.ScaleLimits()
 		}

@@ -131,7 +131,7 @@ func (q *query) upsertsIntoDatabase() bool {
 		return false
 	}
 	connector, _, upserts := q.keyOptions()
-	return upserts && (connector == "postgres" || connector == "sqlite")
+	return upserts && slices.Contains([]string{"postgres", "sqlite", "iceberg"}, connector)
 }
 
 // missingKey returns what a planned sink needs to upsert into a database. It returns nil if the sink needs nothing, or
@@ -232,7 +232,7 @@ func (q *query) addsKey() bool { return slices.Equal(q.madeKey, []string{sqlquer
 func (q *query) tableOptions() map[string]string {
 	options := map[string]string{"table": q.Name}
 	for _, o := range q.Options {
-		if slices.Contains([]string{"connector", "url", "path", "table"}, o.Name()) {
+		if slices.Contains([]string{"connector", "url", "path", "catalog", "warehouse", "table"}, o.Name()) {
 			options[o.Name()] = o.Values[0].Text
 		}
 	}

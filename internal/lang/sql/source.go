@@ -44,8 +44,9 @@ func (s *script) source(root *option, g *setting.Field, t *sqlfile.Table) {
 		own = append(own, "history")
 		s.Add(s.pos(v.At), "declare its PRIMARY KEY", "history needs a primary key, and %s has none", t.Name)
 	}
-	s.route(optionsByColumn(t), own, groups...)
+	s.route(withoutOwnZones(t, optionsByColumn(t)), own, groups...)
 	s.chooseSerializer(entry.find("decode_key"), t)
+	implyCSVKey(entry.find("decode_key"), t)
 	if t.Duplicates {
 		s.checkKeyless(t, root.find("states", t.Name, "latest"))
 	}
@@ -139,19 +140,6 @@ func declareTypes(entry *option, t *sqlfile.Table) {
 	}
 }
 
-// implyCSVColumns names the cells of CSV records after the table's columns, unless the options name them.
-func implyCSVColumns(entry *option, t *sqlfile.Table, at int) {
-	var columns []string
-	for _, c := range t.Columns {
-		if !catalog.IsProperty(c.Name) {
-			columns = append(columns, catalog.DataName(c.Name))
-		}
-	}
-	if columns != nil {
-		entry.below(at, "decode", "csv", "columns").imply(columns...)
-	}
-}
-
 // describeChanges completes the settings of a source of change events.
 func describeChanges(entry *option, t *sqlfile.Table, at int) {
 	var dates []string
@@ -200,9 +188,13 @@ func (s *script) declareColumns(d *decl.Declaration) {
 	for _, source := range d.Sources {
 		t := s.table(source.Name)
 		source.TimeDigest = timeDigest(t)
+		if !slices.Contains(s.keptEmptyTexts, t.Name) {
+			source.Decode.UseNullsOfSQL(allowsNullRows(t))
+		}
 		for _, c := range t.Columns {
 			source.SQLColumns = append(source.SQLColumns, catalog.SQLColumn{
-				Name: c.Name, Type: c.Type, Stored: t.Changes(), Default: t.Defaults[c.Name],
+				Name: c.Name, Type: c.Type, NotNull: c.NotNull, Stored: t.Changes(), Default: t.Defaults[c.Name],
+				DefaultsToNull: t.DefaultsToNull(c.Name), Zone: s.readingZone(source, c),
 			})
 		}
 		if source.Time != nil && s.hasLocalTime(t) {
@@ -221,6 +213,12 @@ func (s *script) declareColumns(d *decl.Declaration) {
 	for _, target := range d.Sinks {
 		target.SQLTypes = s.sinkTypes(target.Name)
 	}
+}
+
+// allowsNullRows reports whether a record of only nulls is a valid row of a table.
+func allowsNullRows(t *sqlfile.Table) bool {
+	isRequired := func(c sqlquery.Column) bool { return c.NotNull && !catalog.IsProperty(c.Name) }
+	return t.Time == "" && !slices.ContainsFunc(t.Columns, isRequired)
 }
 
 // table returns the statement that declares a source.

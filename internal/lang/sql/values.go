@@ -7,9 +7,11 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/vec"
 	"github.com/tridentd/tridentd/internal/change/plantext"
+	"github.com/tridentd/tridentd/internal/compile/catalog"
 	"github.com/tridentd/tridentd/internal/compile/sqlfunc"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlfile"
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
+	"github.com/tridentd/tridentd/internal/op/decode"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/upgrade/misread"
 	"github.com/tridentd/tridentd/internal/upgrade/misread/columns"
@@ -21,9 +23,15 @@ func (s *script) describeValues(pl *plan.Plan) {
 		format := s.binder.Catalog.Sources[t.Name].Format
 		part := &pl.Definition.Sources[slices.IndexFunc(pl.Definition.Sources, func(p plan.Part) bool { return p.Name == t.Name })]
 		part.Settings = append(part.Settings, storedTypes(t)...)
+		part.Settings = append(part.Settings, s.zoneSettings(t, format)...)
+		part.Settings = append(part.Settings, s.emptyCellSettings(t, format)...)
 		for _, setting := range defaultSettings(t) {
 			part.Settings = append(part.Settings, setting)
 			pl.Text += fmt.Sprintf("\nsource %s %s %s\n", t.Name, setting.Name, setting.Value)
+		}
+		if i := slices.IndexFunc(pl.Sources, func(s *plan.Source) bool { return s.ID == t.Name }); i >= 0 && !format.Replicated {
+			pl.Sources[i].Generated = generatedColumns(t)
+			pl.Sources[i].NeedsGenerated = t.Changes() || t.GeneratedTime != nil
 		}
 		if t.Duplicates { // its rows are not stored under a primary key
 			continue
@@ -37,6 +45,30 @@ func (s *script) describeValues(pl *plan.Plan) {
 		}
 		pl.Misread = append(pl.Misread, func() *misread.Source { return columns.Of(table) })
 	}
+}
+
+// emptyCellSettings returns the settings that say what an empty cell of CSV is, for the used columns in which that depends
+// on NOT NULL.
+func (s *script) emptyCellSettings(t *sqlfile.Table, format *catalog.Format) (all []plan.Setting) {
+	if format.NullRule != catalog.NullsByColumn {
+		return nil
+	}
+	for _, c := range t.Columns {
+		if catalog.IsProperty(c.Name) || !decode.HasEmptyValue(c.Type) || !s.usesColumn(t, c.Name) {
+			continue
+		}
+		meaning := "null"
+		if c.NotNull {
+			meaning = "the empty text"
+		}
+		all = append(all, plan.Setting{Name: "an empty cell of column " + c.Name, Value: meaning, Optional: true})
+	}
+	return all
+}
+
+// usesColumn reports whether a table stores a column, or a query reads it.
+func (s *script) usesColumn(t *sqlfile.Table, column string) bool {
+	return t.Changes() || slices.ContainsFunc(s.queries, func(q *query) bool { return q.reads(t.Name, column) })
 }
 
 // defaultSettings returns the settings that have the defaults of a table's columns. As in PostgreSQL, a new default

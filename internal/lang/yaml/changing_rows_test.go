@@ -279,9 +279,8 @@ func TestATTLInEventTimeDoesNotDependOnBatches(t *testing.T) {
 }
 
 func TestStepsThatChangingRowsMakePointlessAreNamed(t *testing.T) {
-	warnings := mustPlan(t, strings.Replace(timedTable, "streams:", "  past: {latest: {from: table, key: k, history: 1h}}\nstreams:", 1)+
-		"  once: {from: table, steps: [{dedup: {by: [k]}}, {aggregate: {x: count()}}]}\n").Report.Warnings
-	if got := strings.Join(warnings, "\n"); !strings.Contains(got, "has no effect") || !strings.Contains(got, "has no earlier versions") {
+	warnings := mustPlan(t, timedTable+"  once: {from: table, steps: [{dedup: {by: [k]}}, {aggregate: {x: count()}}]}\n").Report.Warnings
+	if got := strings.Join(warnings, "\n"); !strings.Contains(got, "has no effect") {
 		t.Errorf("warnings:\n%s", got)
 	}
 }

@@ -270,7 +270,7 @@ sinks:
     from: tagged
     fields: [id, amount, at, n, words]
     encode: parquet
-    file: {dir: out, by: {field: at, unit: hour}, scale: 2}
+    file: {dir: out, by: {field: at, unit: hour}, scale: 2, time_unit: ns}
   text:
     from: s
     fields: [id, amount, n]
@@ -311,7 +311,7 @@ func TestFormsOfFiles(t *testing.T) {
 	}
 	var got []string
 	for _, folder := range []string{"day=2026-01-31/hour=07", "day=2026-01-31/hour=08", "day=__HIVE_DEFAULT_PARTITION__/hour=__HIVE_DEFAULT_PARTITION__"} {
-		rows, err := parquet.ReadFile[row](filepath.Join(dir, "out", filepath.FromSlash(folder), "hours-00000000000000000001.parquet"))
+		rows, err := parquet.ReadFile[row](filepath.Join(dir, "out", filepath.FromSlash(folder), "hours-00000000000000000001-00000000000000000001.parquet"))
 		if err != nil {
 			t.Fatal(err)
 		}

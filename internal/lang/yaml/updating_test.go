@@ -216,7 +216,7 @@ streams:
   c: {from: [a, b], steps: [{keep: [n]}]}
   d: {from: c, steps: [{window: {count: 2}}, {aggregate: {rows: count()}}]}
   e: {from: timed, steps: [{over: {range: 1h, per: [k], set: {total: sum(n)}}}, {lookup: {state: table, key: k, as: t}}]}
-  f: {from: a, steps: [{sort: [n]}]}
+  f: {from: a, steps: [{to_events: new_values}, {sort: [n]}]}
   g: {from: timed, steps: [{window: {count: 2}}, {aggregate: {rows: count()}}]}
 sinks:
   sorted: {from: f, file: {dir: sorted}, fields: [n]}
@@ -245,15 +245,14 @@ state g: grows with the number of windows; to limit it, set their retention
 state a: grows with the number of keys and values, because min() keeps every value
 state b.top: grows with the number of input rows
 state d: grows with the number of input rows
-f step 1 (sort): takes each update as a new row
+f step 1 (to_events): makes one event of all changes to a row in a batch
 b step 2 (set): now() depends on the batch
 e step 1 (over): which rows are late depends on when the watermark advances
 e step 2 (lookup): finds the row of table as the current batch leaves it
-f step 1 (sort): works on each batch separately
+f step 2 (sort): works on each batch separately
 g step 2 (aggregate): depends on the order in which rows of different partitions arrive
 latest table: rows expire between batches (ttl)
 latest table: which row of a key is kept depends on the order in which rows of different partitions arrive
-f step 1 (sort) takes each update of a as a new row, so its result depends on batch boundaries
 `
 	if got.String() != want {
 		t.Errorf("got:\n%s\nwant:\n%s", &got, want)

@@ -105,12 +105,12 @@ func TestSlidingWindows(t *testing.T) {
 	}
 	r := enginetest.Run(t, build(), in...)
 	want(t, "counts", texts(enginetest.State[spanned, int64](r, "counts")), map[string]string{
-		"ann -4-6": "1", "ann 0-10": "2", "ann 4-14": "4", "ann 8-18": "2", "ann 24-34": "1", "ann 28-38": "1", "bob -8-2": "1", "bob -4-6": "1",
+		"ann -4-6": "1", "ann 0-10": "2", "ann 4-14": "3", "ann 8-18": "2", "ann 24-34": "1", "ann 28-38": "1", "bob -8-2": "1", "bob -4-6": "1",
 	})
 	want(t, "sent", wasSent(r), map[string]string{
-		"ann -4-6": "1 ", "ann 0-10": "2 ", "ann 4-14": "4 ", "ann 8-18": "2 ", "bob -8-2": "1 ", "bob -4-6": "1 ",
+		"ann -4-6": "1 ", "ann 0-10": "2 ", "ann 4-14": "3 ", "ann 8-18": "2 ", "bob -8-2": "1 ", "bob -4-6": "1 ",
 	})
-	if got := enginetest.State[string, []int64](r, "late"); len(got) != 1 || !slices.Equal(got["ann"], []int64{6}) {
+	if got := enginetest.State[string, []int64](r, "late"); len(got) != 1 || !slices.Equal(got["ann"], []int64{5, 6}) {
 		t.Errorf("late: %v", got)
 	}
 	if got := r.Rejected(); len(got) > 0 {

@@ -58,6 +58,35 @@ func TestCasesAndClassesOfCharacters(t *testing.T) {
 	for _, class := range words(`\w|\W|\s|[\S]|\d|[[:alpha:]]|[^[:alnum:]]|[[:lower:]]|[[:upper:]]|[[:blank:]]|(?i)[À-Ö]|(?i)[^а-я]|(?i)É`) {
 		j.check(t, "regexp_replace("+text+", "+quote(class)+", '', 'g')", agree)
 	}
+	for _, class := range words(`[[:punct:]]|[[:graph:]]|[[:print:]]|.\y|\Y.`) {
+		j.check(t, "regexp_replace("+text+", "+quote(class)+", '', 'g')", agree)
+	}
+}
+
+func TestWordBoundariesBeyondASCII(t *testing.T) {
+	g := generator{rand.New(rand.NewPCG(1, 1))}
+	j := newJudge(t, g, sqlfunc.Locale{Unicode: true})
+	// The texts also have the characters that serve as marks.
+	const text = `left(translate(md5(id::text), '0123456789abcdef', E'aazéé語  —<>\n_1éa'), id % 9)`
+	forms := []string{
+		"T ~ 'P'", "T ~* 'P'", "regexp_match(T, 'P')", "regexp_replace(T, 'P', '#')", "regexp_replace(T, 'P', '#', 'g')",
+		"regexp_split_to_array(T, 'P')",
+	}
+	accepted := 0
+	for range 400 {
+		var pattern string
+		for range 1 + g.IntN(4) {
+			pattern += g.oneOf(`\y¦\y¦\y¦\Y¦\Y¦^¦$¦a¦é¦az¦.¦.¦\W¦(.)¦(é+)¦[^é]*¦.*?¦(?:é|\y<)¦\n`)
+		}
+		form := forms[g.IntN(len(forms))]
+		if call := strings.NewReplacer("T", text, "P", pattern).Replace(form); len(j.bind(call).errs) == 0 {
+			j.check(t, call, agree)
+			accepted++
+		}
+	}
+	if accepted < 200 {
+		t.Errorf("only %d patterns were accepted", accepted)
+	}
 }
 
 func formatRounds() int {

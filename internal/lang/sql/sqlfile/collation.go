@@ -11,32 +11,30 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlexpr"
 )
 
-// columnCollation returns sqlquery.Column.Collation. It warns of a COLLATE that has no effect.
+// columnCollation returns sqlquery.Column.Collation.
 func (r *reader) columnCollation(t *Table, column string, def *ast.ColumnDef) string {
-	if r.Locale.Collation != "" || def.CollClause == nil || sqlexpr.IsCollationC(def.CollClause) {
-		return r.declaredCollation("column "+column+" of "+t.Name, def.TypeName, def.CollClause)
-	}
-	written := parse.Names(def.CollClause.Collname)
-	if name, err := sqlexpr.CollationNamed(def.CollClause.Collname); err != nil || collation.IsLinguistic(name) {
-		r.warnf(`column %s of %s is compared by its bytes, as with COLLATE "C", and not by the collation %s; `+
-			"SET lc_collate turns collations on", column, t.Name, written[len(written)-1])
-	}
-	return ""
+	return r.declaredCollation("column "+column+" of "+t.Name, def.TypeName, def.CollClause)
 }
 
-// declaredCollation returns the collation of a column or a domain, or "" for the default. clause may be nil.
+// declaredCollation returns the collation of a column or a domain, or "" for the default. clause may be nil. It refuses
+// a collation whose order would be ignored.
 func (r *reader) declaredCollation(owner string, t *ast.TypeName, clause *ast.CollateClause) string {
 	if clause == nil {
 		return r.binder.TypeCollation(t)
 	}
-	if r.Locale.Collation == "" && (!r.Locale.Unicode || !sqlexpr.IsCollationC(clause)) {
-		return ""
-	}
 	name, err := sqlexpr.CollationNamed(clause.Collname)
-	if err != nil { // a dump must stay readable
+	switch at := int(clause.Location); {
+	case err != nil && r.readsDatabase(): // the source compares the column with the database's
 		r.warnf("%s is ordered by lc_collate, because %v", owner, err)
+	case err != nil:
+		r.errorf(at, "name a locale such as en_US.utf8 or en-US-x-icu, or remove the COLLATE", "%s cannot be ordered: %v", owner, err)
+	case r.Locale.Collation != "", r.Locale.Unicode && sqlexpr.IsCollationC(clause):
+		return name
+	case collation.IsLinguistic(name):
+		r.errorf(at, "add SET lc_collate = 'C', or name another default there; to compare its bytes, remove the COLLATE",
+			"%s has the collation %s, which needs the setting lc_collate", owner, name)
 	}
-	return name
+	return ""
 }
 
 // indexCollation returns the collation that an index names for a column, or "". ok is false if it is not supported.

@@ -7,18 +7,17 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
 )
 
-// ComputeGenerated is the option that makes a table compute its generated columns instead of reading them.
+// ComputeGenerated is the option that says whether a table computes its generated columns, or reads them.
 const ComputeGenerated = "compute_generated"
 
-// readComputeGenerated returns the value of that option.
+// remedyReadGenerated is the remedy for a column that cannot be computed.
+const remedyReadGenerated = "if the input has the column, add the option " + ComputeGenerated + " = false"
+
+// readComputeGenerated returns the value of that option. By default, only the changes of a database bring their own values.
 func (r *reader) readComputeGenerated(t *Table, isReplicated bool) bool {
 	i := slices.IndexFunc(t.Options, func(o Option) bool { return o.Name() == ComputeGenerated })
 	if i < 0 {
-		if t.generated[t.Time] != nil && !hasChanges(t.Options) {
-			r.warnf("table %s reads its event time %s from the input, although that is a generated column; "+
-				"add the option %s = true to compute it, or false if the input has it", t.Name, t.Time, ComputeGenerated)
-		}
-		return false
+		return len(t.generated) > 0 && !hasChanges(t.Options)
 	}
 	o := t.Options[i]
 	if isReplicated {
@@ -46,7 +45,7 @@ func (r *reader) computeGenerated(t *Table) *Table {
 			continue
 		}
 		if slices.Contains(t.Key, c.Name) {
-			r.errorf(c.At, "put the columns that it is computed from into the key",
+			r.errorf(c.At, "put the columns that it is computed from into the key; "+remedyReadGenerated,
 				"the generated column %s cannot be computed, because it is in the primary key", c.Name)
 			return t
 		}
@@ -80,7 +79,11 @@ func (r *reader) bindGeneration(t *Table, inputs []sqlquery.Column, c sqlquery.C
 	g := sqlquery.BindGenerated(b, from, c, t.generated[c.Name])
 	r.noteCalled(b)
 	for _, m := range b.Errors() {
-		r.errorf(m.Offset, m.Hint, "the generated column %s of %s cannot be computed: %s", c.Name, t.Name, m.Msg)
+		hint := remedyReadGenerated
+		if m.Hint != "" {
+			hint = m.Hint + "; " + hint
+		}
+		r.errorf(m.Offset, hint, "the generated column %s of %s cannot be computed: %s", c.Name, t.Name, m.Msg)
 	}
 	return g
 }

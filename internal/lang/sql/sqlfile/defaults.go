@@ -47,6 +47,11 @@ func (r *reader) bindDefaults(t *Table) {
 	}
 }
 
+// DefaultsToNull reports whether a column has a DEFAULT, and that is null.
+func (t *Table) DefaultsToNull(column string) bool {
+	return t.defaults[column].expr != nil && t.Defaults[column] == nil
+}
+
 // usesDefaults reports whether the defaults in a statement can reach a row.
 func (f *File) usesDefaults(statement *ast.Node) bool {
 	table := statement.GetCreateStmt().GetRelation()

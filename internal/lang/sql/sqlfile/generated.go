@@ -11,9 +11,8 @@ import (
 	"github.com/tridentd/tridentd/internal/lang/sql/sqlquery"
 )
 
-// bindGenerated lets queries compute the generated columns of a replicated table, because PostgreSQL's log lacks them. Any
-// other source sends their values, unless it has the option ComputeGenerated.
-// It returns the table as its source has it.
+// bindGenerated lets queries compute the generated columns of a replicated table, because PostgreSQL's log lacks them. For
+// any other source, the option ComputeGenerated decides. It returns the table as its source has it.
 func (r *reader) bindGenerated(t *Table) *Table {
 	isPostgres := func(o Option) bool { return o.Name() == "connector" && o.Values[0].Text == "postgres" }
 	isReplicated := slices.ContainsFunc(t.Options, isPostgres)

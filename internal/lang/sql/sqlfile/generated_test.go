@@ -10,7 +10,8 @@ import (
 func TestWhatAGeneratedColumnReads(t *testing.T) {
 	for _, c := range []struct{ connector, change, reads, warning string }{
 		{"postgres", "", "a,g", ""},
-		{"kafka", "", "g", ""},
+		{"kafka", "", "a,g", ""},
+		{"kafka", "ALTER TABLE t SET (compute_generated = false)", "g", ""},
 		{"postgres", "ALTER TABLE t RENAME a TO c; ALTER TABLE t RENAME b TO a", "c,g", ""},
 		{"postgres", "ALTER TABLE t ALTER g SET EXPRESSION AS (b)", "b,g", ""},
 		{"postgres", "ALTER TABLE t ALTER g DROP EXPRESSION", "g", ""},

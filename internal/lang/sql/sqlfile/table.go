@@ -75,10 +75,13 @@ func (r *reader) createTable(s *ast.CreateStmt) {
 		} else if def != nil {
 			r.addColumn(t, def)
 		} else if like := n.GetTableLikeClause(); like != nil {
-			const includingDefaults, includingIndexes = 1 << 3, 1 << 6
+			const includingDefaults, includingGenerated, includingIndexes = 1 << 3, 1 << 4, 1 << 6
 			from := r.copyColumns(t, like.Relation, like.Options&includingIndexes != 0)
 			if from != nil && like.Options&includingDefaults != 0 {
 				maps.Copy(t.defaults, from.defaults)
+			}
+			if from != nil && like.Options&includingGenerated != 0 {
+				maps.Copy(t.generated, from.generated)
 			}
 		}
 	}

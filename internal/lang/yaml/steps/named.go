@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tridentd/tridentd/internal/lang/decl"
 	"github.com/tridentd/tridentd/internal/lang/setting"
 )
 
@@ -32,7 +33,8 @@ func (m *model) noteNamedFields() {
 	}
 	for _, s := range m.Sinks {
 		if len(s.Fields) == 0 {
-			m.markWhole(s.Name, s.From, map[*streamDecl]bool{})
+			s.DroppedBySource = map[string][]string{}
+			m.markWhole(s, s.From, nil, map[*streamDecl]bool{})
 		}
 	}
 }
@@ -169,20 +171,35 @@ func (w *nameWalk) consumers(stream string) {
 	}
 }
 
-// markWhole notes the CSV sources whose rows reach a sink without a list of fields with all their columns.
-func (m *model) markWhole(sink string, from []*setting.Node, visited map[*streamDecl]bool) {
+// markWhole notes the sources whose records reach a sink without a list of fields with all their fields, apart from the
+// dropped ones.
+func (m *model) markWhole(sink *decl.Sink, from []*setting.Node, dropped []string, visited map[*streamDecl]bool) {
 	narrows := func(st *stepDecl) bool {
 		return st.name == "keep" || st.role == roleState || st.role == roleBatchAggregate
 	}
 	for _, f := range from {
 		if s := m.stream(f.Text); s != nil && !visited[s] && !slices.ContainsFunc(s.steps, narrows) {
 			visited[s] = true
-			m.markWhole(sink, s.from, visited)
+			m.markWhole(sink, s.from, slices.Concat(dropped, s.droppedFields()), visited)
 		}
 		for _, s := range m.Sources {
-			if s.Name == f.Text && s.Decode.Kind == "csv" {
-				s.Decode.WholeTo = sink
+			switch {
+			case s.Name != f.Text:
+			case s.Decode.Kind == "csv":
+				s.Decode.WholeTo = sink.Name
+			default:
+				sink.DroppedBySource[s.Name] = append(sink.DroppedBySource[s.Name], dropped...)
 			}
 		}
 	}
+}
+
+// droppedFields lists the fields that the steps of a stream drop.
+func (s *streamDecl) droppedFields() (all []string) {
+	for _, st := range s.steps {
+		if st.name == "drop" {
+			all = append(all, st.fields...)
+		}
+	}
+	return all
 }

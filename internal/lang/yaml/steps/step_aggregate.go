@@ -212,7 +212,7 @@ func (s *aggregateStep) check(c *typeChecker, p *path) {
 	a := s.operator
 	switch {
 	case a.State == nil:
-		c.takeAsEvents(s.stepDecl, p)
+		c.refuseUpdates(s.stepDecl, p)
 	case p.window != nil:
 		c.takeRetractions(s.stepDecl, p)
 	}

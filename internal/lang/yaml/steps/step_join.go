@@ -341,7 +341,7 @@ func (s *joinStep) checkSide(c *typeChecker, p *path, side int) {
 	}
 	switch {
 	case !s.keepsRows():
-		c.takeAsEvents(s.stepDecl, p)
+		c.refuseUpdates(s.stepDecl, p)
 	case !s.unbounded:
 		c.takeRetractions(s.stepDecl, p)
 	case c.outer != nil:

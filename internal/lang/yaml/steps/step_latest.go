@@ -80,9 +80,9 @@ func (s *latestStep) check(c *typeChecker, p *path) {
 		}
 	}
 	if l.History > 0 && p.hasOneRowFor(key) {
-		c.Warn("%s has no earlier versions, because %s has one row for each key and takes it back when it changes; "+
-			"to keep each update as a version, read a stream with to_events: new_values", s.label,
-			pipeline.ProducerNames(p.Rows().Producers))
+		c.Add(s.table.History.KeyAt, "to keep each update as a version, read the source, or a stream with to_events: new_values",
+			"%s has no earlier versions, because %s has one row for each key and takes it back when it changes",
+			s.label, pipeline.ProducerNames(p.Rows().Producers))
 	}
 }
 

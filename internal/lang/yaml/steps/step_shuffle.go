@@ -126,7 +126,7 @@ func (s *sortStep) newOperator(_ *typeChecker, x rel.Exchange) rel.Operator {
 }
 
 func (s *sortStep) check(c *typeChecker, p *path) {
-	c.takeAsEvents(s.stepDecl, p)
+	c.refuseUpdates(s.stepDecl, p)
 	in := s.send(c, p, p.end(s.stepDecl))
 	in.Order = s.order.columns(c, p)
 }
@@ -174,7 +174,7 @@ func (s *limitStep) describe(x *stages.Operator) string {
 }
 
 func (s *limitStep) check(c *typeChecker, p *path) {
-	c.takeAsEvents(s.stepDecl, p)
+	c.refuseUpdates(s.stepDecl, p)
 	s.send(c, p, p.end(s.stepDecl))
 }
 

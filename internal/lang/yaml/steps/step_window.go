@@ -26,7 +26,7 @@ func windowField() *setting.Field {
 	return &setting.Field{
 		Name: "window", Kind: setting.Object, Operator: true,
 		Doc: "Assigns rows to windows; the next aggregate keeps one row per window and group. In event time, a row " +
-			"is late and goes to `_rejected` if none of its windows ends after the previous batch's watermark.",
+			"is late and goes to `_rejected` if one of its windows ends at or before the previous batch's watermark.",
 		Fields: []*setting.Field{
 			{
 				Name: "tumbling", Kind: setting.Duration, Operator: true, Min: 1, Example: "tumbling: 1h",

@@ -17,12 +17,13 @@ import (
 
 // This file holds what the steps share about updating streams (docs/guide/updating-streams.md).
 
-// takeAsEvents is called by a step that cannot take retractions. From there on, the updates of a path are plain rows.
-func (c *typeChecker) takeAsEvents(st *stepDecl, p *path) {
+// refuseUpdates is called by a step that cannot take retractions.
+func (c *typeChecker) refuseUpdates(st *stepDecl, p *path) {
 	if rows := p.Rows(); rows.Updating() {
-		c.Warn("%s takes each update of %s as a new row, so its result depends on batch boundaries; "+
-			"put to_events: new_values before it if that is intended", st.label, pipeline.ProducerNames(rows.Producers))
-		c.DependsOnBatches(st.label, "takes each update as a new row")
+		c.Add(st.at, "use top_n, aggregate or a join with unbounded, which follow changes; "+
+			"to take each update as a new row, put to_events: new_values before it",
+			"%s works on single batches, so it cannot take back a row of %s that changes",
+			st.label, pipeline.ProducerNames(rows.Producers))
 	}
 	p.NewValues()
 }
