@@ -22,8 +22,11 @@ const (
 )
 
 // HandlerOptions configures [NewHandler]. With the zero value, only clients on a loopback address are served, as
-// readers. On Linux they must also run as root or as the program's user. A reverse proxy on the same machine can be such
-// a client, so set Authorize or tokens if you have one.
+// readers. They must also run as root or as the program's user. A reverse proxy on the same machine can be such a client,
+// so set Authorize or tokens if you have one.
+//
+// On macOS and Windows, and as user 65534, the handler cannot identify a client's user. It then writes a token to the
+// private file PIPELINE.token in engine.Options.DataDir, and requires that.
 type HandlerOptions struct {
 	// Authorize returns the role of a request, for a program that has its own authentication. If it is set, the token
 	// files and AllowHosts are not used.

@@ -115,6 +115,34 @@ func TestClusterRollsOutACompatibleChange(t *testing.T) {
 	}
 }
 
+func TestAMasterYieldsOnlyOnceARemovedSinkHasItsRows(t *testing.T) {
+	t.Parallel()
+	b := e2e.FakeBrokers(t)
+	b.Topic("t", 1)
+	b.Produce("t", "a")
+	const sinks = "sinks: {out: {from: in, fields: [value], file: {dir: out}}}\n"
+	j := e2e.NewJob(t, b, strings.Replace(countsOnCluster, "dir: out", "dir: out, commit_every: 1h", 1))
+	old := startWorker(j, "old")
+	old.AwaitRows("a,1")
+	out := filepath.Join(j.Dir, "out")
+	if err := os.Rename(out, out+".away"); err != nil {
+		t.Fatal(err)
+	}
+	j.Put("out", "a file in place of the directory")
+
+	j.Rewrite(b, strings.Replace(countsOnCluster, sinks, "", 1))
+	next := startWorker(j, "next")
+	j.Eventually(func() bool { return strings.Count(old.Log.String(), "could not write its rows before the change") >= 2 })
+	j.Removes(out)
+	if err := os.Rename(out+".away", out); err != nil {
+		t.Fatal(err)
+	}
+	awaitOwners(next, "next")
+	if files, _ := filepath.Glob(filepath.Join(out, "*.jsonl")); len(files) != 1 {
+		t.Errorf("the sink has written %q", files)
+	}
+}
+
 func TestClusterStallsOnAnIncompatibleChangeUntilItDeclaresAMigration(t *testing.T) {
 	t.Parallel()
 	b := e2e.FakeBrokers(t)

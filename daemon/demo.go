@@ -148,11 +148,7 @@ func demo(ctx context.Context, o *demoOptions, s *command.Stopper, stderr io.Wri
 	} else {
 		fmt.Fprint(messages, "Ctrl-C stops it, and the next start resumes.\n\n")
 	}
-	r.Listening = func(url, _ string) {
-		if url != "" {
-			fmt.Fprintf(messages, "The console is at %s\n\n", url)
-		}
-	}
+	r.Listening = func(url, _, tokenFile string) { fmt.Fprint(messages, demoConsole(file, url, tokenFile)) }
 
 	stopProducing := startProducing(ctx, s, func(ctx context.Context) error {
 		return produceDemo(ctx, kafka.producer, o.rate)
@@ -165,6 +161,17 @@ func demo(ctx context.Context, o *demoOptions, s *command.Stopper, stderr io.Wri
 	}
 	fmt.Fprintf(messages, "\nIts results stay:\n\n    tridentd query %s by_page\n", file)
 	return nil
+}
+
+// demoConsole says how to open the console at url, which may be empty. tokenFile is empty unless clients need a token.
+func demoConsole(file, url, tokenFile string) string {
+	switch {
+	case url == "":
+		return ""
+	case tokenFile != "":
+		return fmt.Sprintf("For the console's address with its token, run:\n\n    tridentd console %s\n\n", cmdline.Quote(file))
+	}
+	return fmt.Sprintf("The console is at %s\n\n", url)
 }
 
 // demoTarget loads the pipeline for a process whose data is in the directory data.

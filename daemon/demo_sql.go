@@ -60,8 +60,8 @@ func demoSQL(ctx context.Context, o *demoOptions, s *command.Stopper, stderr io.
 	}
 
 	messages := r.Messages(stderr)
-	r.Listening = func(url, postgres string) {
-		fmt.Fprint(messages, demoSQLNextSteps(file, o.rate, url, postgres))
+	r.Listening = func(url, postgres, tokenFile string) {
+		fmt.Fprint(messages, demoSQLNextSteps(file, o.rate, url, postgres, tokenFile))
 	}
 	stopProducing := startProducing(ctx, s, func(ctx context.Context) error {
 		return produceChanges(ctx, kafka.producer, o.rate)
@@ -75,10 +75,11 @@ func demoSQL(ctx context.Context, o *demoOptions, s *command.Stopper, stderr io.
 }
 
 // demoSQLNextSteps says what to try. url and postgres are the addresses that the demo serves, or empty.
-func demoSQLNextSteps(file string, rate int, url, postgres string) string {
+func demoSQLNextSteps(file string, rate int, url, postgres, tokenFile string) string {
 	text := fmt.Sprintf(demoSQLGreeting, phrase.Int(int64(rate)), file)
-	if url != "" {
-		text += fmt.Sprintf("The console is at %s\n\n", url)
+	text += demoConsole(file, url, tokenFile)
+	if tokenFile != "" && postgres != "" {
+		text += fmt.Sprintf("The password for psql is in %s\n\n", tokenFile)
 	}
 	text += "Read the views in another terminal:\n\n"
 	if host, port, err := net.SplitHostPort(postgres); err == nil {

@@ -196,7 +196,7 @@ type (
 	// Fields: Location, Savepoints, Error.
 	Savepoints = server.Savepoints
 	// SinkStatus describes the output of one sink up to the last committed batch.
-	// Fields: Name, Target, Txid, Records.
+	// Fields: Name, Target, Txid, Records, Waiting, WaitingSince.
 	SinkStatus = server.SinkStatus
 	// SlotStatus is the state of one slot of a cluster.
 	// Fields: Slot, Worker, Phase, Applied, Restored, Total.

@@ -32,7 +32,8 @@ const (
 func (r Role) String() string { return [...]string{"none", "reader", "operator", "socket"}[r] }
 
 // Access says who may use the HTTP listener. With the zero value, the loopback clients that run as root or as the
-// process's user are readers, and others are refused. Changes to the files take effect without a restart.
+// process's user are readers, and others are refused. Where users cannot be identified, they need the server's own token.
+// Changes to the files take effect without a restart.
 type Access struct {
 	// TokenFile holds the bearer tokens of operators and ReadTokenFile those of readers, one per line.
 	TokenFile, ReadTokenFile string
@@ -51,7 +52,8 @@ type Access struct {
 	Pprof bool
 }
 
-func (a *Access) hasTokens() bool { return a.TokenFile != "" || a.ReadTokenFile != "" }
+// hasConfiguredTokens reports whether the user has passed a token file. The server's own token does not count.
+func (a *Access) hasConfiguredTokens() bool { return a.TokenFile != "" || a.ReadTokenFile != "" }
 
 // check validates the combination of settings.
 func (a *Access) check() error {
@@ -62,11 +64,11 @@ func (a *Access) check() error {
 		return misconfigured("client certificates need TLS", "pass --tls-cert and --tls-key")
 	case a.TLSAtProxy && a.CertFile != "":
 		return misconfigured("TLS ends either here or at a proxy", "pass --tls-cert or --tls-at-proxy, not both")
-	case (a.TLSAtProxy || len(a.AllowHosts) > 0) && !a.hasTokens() && a.Authorize == nil:
+	case (a.TLSAtProxy || len(a.AllowHosts) > 0) && !a.hasConfiguredTokens() && a.Authorize == nil:
 		return phrase.NewError(batch.Permanent, batch.CodeConfiguration, "listen",
 			errors.New("without a token, only loopback clients are served"),
 			phrase.Of("pass %s or %s", cmdline.TokenFile, cmdline.ReadTokenFile))
-	case a.AllowLocalUsers && a.hasTokens():
+	case a.AllowLocalUsers && a.hasConfiguredTokens():
 		return phrase.NewError(batch.Permanent, batch.CodeConfiguration, "listen",
 			errors.New("with a token file, local users need a token too"),
 			phrase.Of("remove %s, or the token files", cmdline.AllowLocalUsers))
@@ -90,7 +92,11 @@ type guard struct {
 	Access
 	operators, readers *tokenFile
 	certificates       *certificates // nil without TLS
+	ownTokenFile       string        // the path of readers, if the server has made that file
 }
+
+// needsToken reports whether even a local client needs a token, either a configured one or the server's own.
+func (g *guard) needsToken() bool { return g.hasConfiguredTokens() || g.ownTokenFile != "" }
 
 // newGuard validates a, which may be nil, and the files that it names.
 func newGuard(a *Access, log hclog.Logger) (g *guard, err error) {
@@ -121,8 +127,10 @@ func (g *guard) role(r *http.Request) Role {
 	switch {
 	case g.Authorize != nil:
 		return min(g.Authorize(r), RoleOperator)
-	case !g.hasTokens():
-		if g.isLocal(r) && g.checkLocal(r) == nil {
+	case !g.hasConfiguredTokens() && !g.isLocal(r):
+		return RoleNone
+	case !g.needsToken():
+		if g.checkLocal(r) == nil {
 			return RoleReader
 		}
 		return RoleNone
@@ -146,11 +154,14 @@ func isSafe(r *http.Request) bool { return r.Method == http.MethodGet || r.Metho
 // refusal is the error for a caller whose role is below the one that a route needs.
 func (g *guard) refusal(r *http.Request, has, needs Role) error {
 	if has == RoleNone && g.isLocal(r) {
+		if g.ownTokenFile != "" {
+			return g.ownTokenRefusal(r)
+		}
 		if err := g.checkLocal(r); err != nil {
 			return otherUser(err)
 		}
 	}
-	open := !g.hasTokens()
+	open := !g.hasConfiguredTokens()
 	switch {
 	case needs == roleSocket:
 		return refuse(http.StatusNotFound, "this operation is served only on the data directory's socket", "")
@@ -192,7 +203,7 @@ func (g *guard) allowsHost(host string) bool {
 	if isLoopback(host) || g.Authorize != nil {
 		return true
 	}
-	if !g.hasTokens() {
+	if !g.hasConfiguredTokens() {
 		return false
 	}
 	_, err := netip.ParseAddr(host)

@@ -194,6 +194,9 @@ type SinkStatus struct {
 	Target  string     `json:"target"`
 	Txid    batch.Txid `json:"txid"`    // the last txid with output for the sink, or 0
 	Records int64      `json:"records"` // of all batches so far
+	// Waiting is how many of the records wait in the store for the next commit of a paced sink.
+	Waiting      int64     `json:"waiting,omitempty"`
+	WaitingSince time.Time `json:"waiting_since,omitzero"`
 }
 
 // InFlight is a batch between its beginning and its commit.

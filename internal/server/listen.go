@@ -160,7 +160,7 @@ func (c Config) checkAddresses(g *guard) error {
 	switch host, err := hostOf("--listen", c.Listen); {
 	case err != nil || isLoopback(host):
 		return err
-	case !g.hasTokens():
+	case !g.hasConfiguredTokens():
 		return misconfigured(fmt.Sprintf("%q isn't a loopback address, so it needs a token", c.Listen),
 			"pass --token-file or --read-token-file; for probes and Prometheus alone, use --metrics-listen")
 	case g.certificates == nil && !g.TLSAtProxy:

@@ -30,9 +30,9 @@ func checkUser(client string, server net.Addr) error {
 	return localuser.Check(from, to)
 }
 
-// isLocal reports whether a request comes from loopback to a server that has no other way to authenticate it.
+// isLocal reports whether a request comes from loopback to a server that was given neither token files nor Authorize.
 func (g *guard) isLocal(r *http.Request) bool {
-	return g.Authorize == nil && !g.hasTokens() && isLoopback(hostname(r.RemoteAddr))
+	return g.Authorize == nil && !g.hasConfiguredTokens() && isLoopback(hostname(r.RemoteAddr))
 }
 
 // checkLocal returns why the user of a local request may not read, or nil.

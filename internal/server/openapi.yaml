@@ -83,6 +83,8 @@ paths:
     get:
       summary: The caller's role. A missing or wrong token gives the role "none".
       x-role: public
+      parameters:
+        - {name: challenge, in: query, description: Random text for which the answer has a proof, schema: {type: string}}
       responses:
         "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Session"}}}}
     post:
@@ -772,6 +774,9 @@ components:
       properties:
         role: {enum: [none, reader, operator]}
         token_required: {type: boolean}
+        url: {type: string, description: The address of the API. Only the socket reports it}
+        token_file: {type: string, description: The file of the token that the daemon has made because it cannot identify local users}
+        proof: {type: string, description: Shows to tridentd's commands that the daemon at this address knows that token}
     Phases:
       description: Seconds per phase of a batch. In the ledger, commit is 0, because an entry is part of its own commit.
       type: object
@@ -848,7 +853,13 @@ components:
           items:
             type: object
             required: [name, target, txid, records]
-            properties: {name: {type: string}, target: {type: string}, txid: {type: integer}, records: {type: integer}}
+            properties:
+              name: {type: string}
+              target: {type: string}
+              txid: {type: integer}
+              records: {type: integer}
+              waiting: {type: integer, description: How many of the records wait for the next commit of a paced sink}
+              waiting_since: {type: string, format: date-time}
         savepoints:
           description: The scheduled savepoints
           type: object

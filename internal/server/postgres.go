@@ -30,11 +30,11 @@ func (c Config) checkPostgres(g *guard) error {
 	case pgport.Fallback() == nil:
 		return misconfigured("--pg-listen needs SQL, and this program was built without it",
 			`add import _ "github.com/tridentd/tridentd/adhoc" to it`)
-	case g.Authorize != nil && !g.hasTokens():
+	case g.Authorize != nil && !g.hasConfiguredTokens():
 		return misconfigured("a PostgreSQL client cannot be authorized as an HTTP request", "configure a token file")
 	case isLoopback(host):
 		return nil
-	case !g.hasTokens():
+	case !g.hasConfiguredTokens():
 		return misconfigured(fmt.Sprintf("--pg-listen %q isn't a loopback address, so it needs a token", c.PostgresListen),
 			"pass --token-file or --read-token-file")
 	case g.certificates == nil:
@@ -69,7 +69,7 @@ func (s *Server) servePostgres(cfg Config) error {
 	}
 	st, g := s.backend.Status(context.Background()), s.guard
 	port := pgport.Config{Pipeline: st.Pipeline, Version: st.Version, AllowLocalUsers: g.AllowLocalUsers, Logger: s.log}
-	if g.hasTokens() {
+	if g.needsToken() {
 		port.Tokens = func() []string { return append(g.readers.tokens(), g.operators.tokens()...) }
 	}
 	if g.certificates != nil {

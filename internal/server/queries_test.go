@@ -101,7 +101,7 @@ func TestQueries(t *testing.T) {
 
 func TestClientCall(t *testing.T) {
 	dir := t.TempDir()
-	start(t, Config{Backend: answeringBackend{newBackend()}, Dir: dir})
+	start(t, Config{Backend: answeringBackend{newBackend()}, SocketDir: dir})
 	c, err := Dial(dir)
 	if err != nil {
 		t.Fatal(err)

@@ -158,7 +158,7 @@ func (s *Server) authorized(rt route) http.HandlerFunc {
 		}
 		role := s.role(r)
 		if role < rt.role {
-			if role == RoleNone && s.guard.hasTokens() {
+			if role == RoleNone && s.guard.needsToken() {
 				w.Header().Set("WWW-Authenticate", `Bearer realm="tridentd"`)
 			}
 			s.log.Debug("request refused", "route", rt.pattern, "client", r.RemoteAddr, "role", role.String())
@@ -172,7 +172,7 @@ func (s *Server) authorized(rt route) http.HandlerFunc {
 			}
 			s.log.Info("operator request", "route", rt.pattern, "client", client)
 		}
-		if role != roleSocket && (s.guard.hasTokens() || s.guard.Authorize != nil) {
+		if role != roleSocket && (s.guard.needsToken() || s.guard.Authorize != nil) {
 			ctx, stop := s.whileAuthorized(r, rt.role)
 			defer stop()
 			r = r.WithContext(ctx)

@@ -45,10 +45,18 @@ type Config struct {
 	Access *Access
 	// Console, if set, holds index.html and the directory assets.
 	Console fs.FS
-	// Dir, if set, is the pipeline's data directory, in which the socket is created. Start fails if another
+	// DataDir is the pipeline's data directory. Where users cannot be identified, the server keeps its own token next to
+	// it. If it is empty, those users are refused unless Access admits them.
+	DataDir string
+	// SocketDir is the data directory if the socket is to be created in it, and otherwise empty. Start fails if another
 	// process answers there.
-	Dir    string
-	Logger hclog.Logger
+	SocketDir string
+	Logger    hclog.Logger
+}
+
+// isSocketOnly reports whether no rows are served over TCP.
+func (c Config) isSocketOnly() bool {
+	return c.Listen == ListenOff && (c.PostgresListen == "" || c.PostgresListen == ListenOff)
 }
 
 // Server serves one pipeline until Close.
@@ -79,7 +87,7 @@ type Server struct {
 	endReads context.CancelCauseFunc
 }
 
-// New returns a server that listens nowhere, for its Handler. It ignores the addresses and Dir.
+// New returns a server that listens nowhere, for its Handler. It ignores SocketDir.
 func New(cfg Config) (s *Server, err error) {
 	if cfg.Backend == nil {
 		panic("server: no Backend")
@@ -90,6 +98,11 @@ func New(cfg Config) (s *Server, err error) {
 	}
 	if s.guard, err = newGuard(cfg.Access, s.log); err != nil {
 		return nil, err
+	}
+	if !cfg.isSocketOnly() {
+		if err := s.guard.requireOwnToken(cfg.DataDir, s.log); err != nil {
+			return nil, err
+		}
 	}
 	s.closing, s.close = context.WithCancelCause(context.Background())
 	s.reads, s.endReads = context.WithCancelCause(context.Background())
@@ -146,10 +159,10 @@ func (s *Server) bind(cfg Config) error {
 		s.addr = l.Addr().String()
 		s.tcp = s.serve(l, s.Handler(), s.guard.certificates)
 	}
-	if cfg.Dir == "" {
+	if cfg.SocketDir == "" {
 		return nil
 	}
-	return s.openSocket(cfg.Dir, false)
+	return s.openSocket(cfg.SocketDir, false)
 }
 
 // OpenSocket creates and serves the socket of a data directory whose lock the caller holds. It replaces the socket of

@@ -64,7 +64,7 @@ func TestDefaultAddressMovesOn(t *testing.T) {
 }
 
 func TestListenOff(t *testing.T) {
-	s := start(t, Config{Backend: newBackend(), Listen: ListenOff, Dir: t.TempDir()})
+	s := start(t, Config{Backend: newBackend(), Listen: ListenOff, SocketDir: t.TempDir()})
 	if s.Addr() != "" {
 		t.Errorf("address %s", s.Addr())
 	}

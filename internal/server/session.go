@@ -20,6 +20,10 @@ const sessionLifetime = 12 * time.Hour
 type session struct {
 	Role          string `json:"role"`
 	TokenRequired bool   `json:"token_required"`
+	URL           string `json:"url,omitempty"` // of the API; only on the socket
+	// TokenFile and Proof let a local client find the server's own token: see FindToken.
+	TokenFile string `json:"token_file,omitempty"`
+	Proof     string `json:"proof,omitempty"`
 }
 
 // sessionName depends on the port, because browsers share cookies among the ports of a host.
@@ -58,11 +62,20 @@ func (g *guard) setSession(w http.ResponseWriter, r *http.Request, value string,
 }
 
 func (s *Server) session(w http.ResponseWriter, r *http.Request) {
-	s.writeJSON(w, http.StatusOK, session{min(s.role(r), RoleOperator).String(), s.guard.hasTokens()})
+	role := s.role(r)
+	answer := session{Role: min(role, RoleOperator).String(), TokenRequired: s.guard.needsToken()}
+	if role == roleSocket {
+		answer.URL = s.URL()
+	}
+	if s.guard.ownTokenFile != "" && (role == roleSocket || s.guard.isLocal(r)) {
+		answer.TokenFile = s.guard.ownTokenFile
+		answer.Proof = s.guard.proof(r)
+	}
+	s.writeJSON(w, http.StatusOK, answer)
 }
 
 func (s *Server) beginSession(w http.ResponseWriter, r *http.Request) {
-	if token, sent := bearer(r); sent && s.guard.hasTokens() {
+	if token, sent := bearer(r); sent && s.guard.needsToken() {
 		s.guard.setSession(w, r, signSession(token, time.Now().Add(sessionLifetime).Unix()), sessionLifetime)
 	}
 	s.session(w, r)

@@ -52,7 +52,7 @@ func (r *rowSink) Row(values []value.Value) error {
 
 func TestClient(t *testing.T) {
 	b, dir := newBackend(), t.TempDir()
-	start(t, Config{Backend: b, Listen: ListenOff, Dir: dir})
+	start(t, Config{Backend: b, Listen: ListenOff, SocketDir: dir})
 	c := dial(t, dir)
 
 	st, err := c.Status(t.Context())
@@ -94,7 +94,7 @@ func TestClient(t *testing.T) {
 
 func TestClientErrors(t *testing.T) {
 	b, dir := newBackend(), t.TempDir()
-	start(t, Config{Backend: b, Listen: ListenOff, Dir: dir})
+	start(t, Config{Backend: b, Listen: ListenOff, SocketDir: dir})
 	c := dial(t, dir)
 
 	err := c.Query(t.Context(), "count", nil, &rowSink{})
@@ -162,7 +162,7 @@ func TestNotRunning(t *testing.T) {
 		t.Errorf("no directory: %v", err)
 	}
 
-	s, err := Start(Config{Backend: newBackend(), Listen: ListenOff, Dir: dir})
+	s, err := Start(Config{Backend: newBackend(), Listen: ListenOff, SocketDir: dir})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -183,7 +183,7 @@ func TestNotRunning(t *testing.T) {
 
 func TestWait(t *testing.T) {
 	dir := t.TempDir()
-	start(t, Config{Backend: newBackend(), Listen: ListenOff, Dir: dir})
+	start(t, Config{Backend: newBackend(), Listen: ListenOff, SocketDir: dir})
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
 	if err := dial(t, dir).Wait(ctx); !errors.Is(err, context.DeadlineExceeded) {
@@ -210,7 +210,7 @@ func TestStaleSocketIsReplaced(t *testing.T) {
 	if _, err := Dial(dir); !errors.Is(err, ErrNotRunning) {
 		t.Errorf("a dead socket: %v", err)
 	}
-	start(t, Config{Backend: newBackend(), Listen: ListenOff, Dir: dir})
+	start(t, Config{Backend: newBackend(), Listen: ListenOff, SocketDir: dir})
 	if _, err := dial(t, dir).Status(t.Context()); err != nil {
 		t.Error(err)
 	}
@@ -224,7 +224,7 @@ func TestEmptyPathFileIsIgnored(t *testing.T) {
 	if _, err := Dial(dir); !errors.Is(err, ErrNotRunning) {
 		t.Errorf("before the start: %v", err)
 	}
-	start(t, Config{Backend: newBackend(), Listen: ListenOff, Dir: dir})
+	start(t, Config{Backend: newBackend(), Listen: ListenOff, SocketDir: dir})
 	if _, err := dial(t, dir).Status(t.Context()); err != nil {
 		t.Error(err)
 	}
@@ -232,8 +232,8 @@ func TestEmptyPathFileIsIgnored(t *testing.T) {
 
 func TestSocketInUse(t *testing.T) {
 	dir := t.TempDir()
-	start(t, Config{Backend: newBackend(), Listen: ListenOff, Dir: dir})
-	_, err := Start(Config{Backend: newBackend(), Listen: "127.0.0.1:0", Dir: dir})
+	start(t, Config{Backend: newBackend(), Listen: ListenOff, SocketDir: dir})
+	_, err := Start(Config{Backend: newBackend(), Listen: "127.0.0.1:0", SocketDir: dir})
 	if batch.CodeOf(err) != batch.CodeStoreInUse {
 		t.Errorf("a second daemon: %v", err)
 	}
@@ -249,7 +249,7 @@ func TestNextHolderReplacesTheSocket(t *testing.T) {
 			if err := os.MkdirAll(dir, 0o700); err != nil {
 				t.Fatal(err)
 			}
-			earlier, err := Start(Config{Backend: newBackend(), Listen: ListenOff, Dir: dir})
+			earlier, err := Start(Config{Backend: newBackend(), Listen: ListenOff, SocketDir: dir})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -279,7 +279,7 @@ func TestCopyOfADirectoryLeavesTheSocketOfTheOriginal(t *testing.T) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	start(t, Config{Backend: newBackend(), Listen: ListenOff, Dir: dir})
+	start(t, Config{Backend: newBackend(), Listen: ListenOff, SocketDir: dir})
 	if err := os.CopyFS(copied, os.DirFS(dir)); err != nil {
 		t.Fatal(err)
 	}
@@ -297,7 +297,7 @@ func TestCopyOfADirectoryLeavesTheSocketOfTheOriginal(t *testing.T) {
 
 func TestSocketIsTheOwnersOnly(t *testing.T) {
 	dir := t.TempDir()
-	start(t, Config{Backend: newBackend(), Listen: ListenOff, Dir: dir})
+	start(t, Config{Backend: newBackend(), Listen: ListenOff, SocketDir: dir})
 	fi, err := os.Stat(filepath.Join(dir, SocketName))
 	if err != nil || fi.Mode().Perm() != 0o600 || fi.Mode().Type() != fs.ModeSocket {
 		t.Errorf("socket %v, %v", fi, err)
@@ -332,7 +332,7 @@ func TestLongPaths(t *testing.T) {
 		t.Errorf("a dead pointer: %v", err)
 	}
 
-	s, err := Start(Config{Backend: newBackend(), Listen: ListenOff, Dir: dir})
+	s, err := Start(Config{Backend: newBackend(), Listen: ListenOff, SocketDir: dir})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -342,7 +342,7 @@ func TestLongPaths(t *testing.T) {
 	if st, err := dial(t, dir).Status(t.Context()); err != nil || st.Pipeline != "words" {
 		t.Errorf("status %+v, %v", st, err)
 	}
-	if _, err := Start(Config{Backend: newBackend(), Listen: ListenOff, Dir: dir}); batch.CodeOf(err) != batch.CodeStoreInUse {
+	if _, err := Start(Config{Backend: newBackend(), Listen: ListenOff, SocketDir: dir}); batch.CodeOf(err) != batch.CodeStoreInUse {
 		t.Errorf("a second daemon: %v", err)
 	}
 	if err := s.Close(t.Context()); err != nil {
@@ -366,7 +366,7 @@ func TestSocketCreatesTheTemporaryDirectory(t *testing.T) {
 	}
 	defer os.RemoveAll(short)
 	t.Setenv("TMPDIR", filepath.Join(short, "new"))
-	s, err := Start(Config{Backend: newBackend(), Listen: ListenOff, Dir: dir})
+	s, err := Start(Config{Backend: newBackend(), Listen: ListenOff, SocketDir: dir})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -384,7 +384,7 @@ func TestNoPlaceForTheSocket(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("TMPDIR", dir)
-	_, err := Start(Config{Backend: newBackend(), Listen: ListenOff, Dir: dir})
+	_, err := Start(Config{Backend: newBackend(), Listen: ListenOff, SocketDir: dir})
 	if err == nil || !strings.Contains(err.Error(), "too long for a socket") {
 		t.Errorf("err = %v", err)
 	}

@@ -97,11 +97,12 @@ func (b *Backend) Close() {
 	b.CancelVerifying()
 }
 
-// NewHandler returns the API and the console of a run, for a program that has its own listener. It sets cfg.Backend and
-// cfg.Console. closeHandler ends the event streams and the background work.
+// NewHandler returns the API and the console of a run, for a program that has its own listener. It sets cfg.Backend,
+// cfg.Console and cfg.DataDir. closeHandler ends the event streams and the background work.
 func NewHandler(h *engine.Handle, cfg server.Config) (_ http.Handler, closeHandler func(), _ error) {
 	b := New(h, h.Drain)
 	cfg.Backend, cfg.Console = b, console.Files()
+	cfg.DataDir = h.Dir()
 	srv, err := server.New(cfg)
 	if err != nil {
 		b.Close()

@@ -61,7 +61,9 @@ func StatusOf(s engine.Status) server.Status {
 		st.Mirrors = append(st.Mirrors, ms)
 	}
 	for _, k := range s.Sinks {
-		st.Sinks = append(st.Sinks, server.SinkStatus{Name: k.Name, Target: k.Describe, Txid: k.Txid, Records: k.Records})
+		st.Sinks = append(st.Sinks, server.SinkStatus{
+			Name: k.Name, Target: k.Describe, Txid: k.Txid, Records: k.Records, Waiting: k.Waiting, WaitingSince: k.WaitingSince,
+		})
 	}
 	if p := s.Savepoints; p != nil {
 		st.Savepoints = &server.SavepointStatus{

@@ -154,7 +154,7 @@ func (p Program) root(a *app) *cobra.Command {
 		runCommand(a), a.withoutSinksIf(followsViews, validateCommand(a)), versionCommand(a),
 		a.offline(a.remote(statusCommand(a))), a.offline(a.remote(reloadCommand(a))),
 		a.offline(a.remote(pauseCommand(a))), a.offline(a.remote(resumeCommand(a))),
-		a.remote(doctorCommand(a), "timeout"),
+		a.offline(a.remote(consoleCommand(a))), a.remote(doctorCommand(a), "timeout"),
 		orRefusal(p.Init, "init"), orRefusal(p.Demo, "demo"), orRefusal(p.Test, "test"),
 		a.offline(a.remote(a.reads(queryCommand(a)), "at-txid", "at-time")), a.offline(a.remote(a.reads(ledgerCommand(a)))),
 		a.withoutSinks(a.remote(a.reads(lagCommand(a)))), a.offline(a.remote(a.reads(explainCommand(a)))),

@@ -139,7 +139,7 @@ var commandGroups = []struct {
 }{
 	{"Basic Commands:", []string{"demo", "init", "run", "query", "reload"}},
 	{"Development Commands:", []string{"validate", "doctor", "test", "migrate"}},
-	{"Operating Commands:", []string{"status", "lag", "deadletters", "pause", "resume", "savepoint", "reclaim", "guard", "detach"}},
+	{"Operating Commands:", []string{"status", "console", "lag", "deadletters", "pause", "resume", "savepoint", "reclaim", "guard", "detach"}},
 	{"History Commands:", []string{"ledger", "explain", "diff", "replay"}},
 	{"Recovery and Import Commands:", []string{"resync", "offsets", "sinks", "state", "abandon", "keep-output", "repair", "transactions"}},
 }

@@ -30,7 +30,7 @@ func TestFollowEndsWithADaemonThatHasClosedItsStore(t *testing.T) {
 	for _, stopping := range []bool{true, false} {
 		alive, exit := context.WithCancel(t.Context())
 		d, dir := closedStore{status: server.Status{Stopping: stopping, Ready: !stopping}, exit: exit}, t.TempDir()
-		s, err := server.Start(server.Config{Backend: d, Listen: server.ListenOff, Dir: dir})
+		s, err := server.Start(server.Config{Backend: d, Listen: server.ListenOff, SocketDir: dir})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -42,14 +42,15 @@ func (f *listenFlags) config() server.Config {
 	}
 }
 
-// serve starts the server of a run. dir is the directory of the socket, or empty.
+// serve starts the server of a run. dir is the data directory, and socketDir is the same or empty.
 func (r *Runner) serve(
-	b server.Backend, metrics prometheus.Gatherer, dir string, log hclog.Logger,
+	b server.Backend, metrics prometheus.Gatherer, dir, socketDir string, log hclog.Logger,
 ) (*server.Server, error) {
 	cfg := r.listen.config()
 	cfg.Backend = b
 	cfg.Metrics = metrics
-	cfg.Dir = dir
+	cfg.SocketDir = socketDir
+	cfg.DataDir = dir
 	cfg.Logger = log
 	srv, err := server.Start(cfg)
 	if err != nil {
@@ -64,8 +65,11 @@ func (r *Runner) serve(
 	if addr := srv.MetricsAddr(); addr != "" {
 		log.Info("serving probes and metrics", "address", addr)
 	}
+	if file := srv.OwnTokenFile(); file != "" {
+		log.Info("clients need a token, which is also psql's password; the command console prints an address with it", "file", file)
+	}
 	if r.Listening != nil {
-		r.Listening(srv.URL(), srv.PostgresAddr())
+		r.Listening(srv.URL(), srv.PostgresAddr(), srv.OwnTokenFile())
 	}
 	return srv, nil
 }

@@ -53,6 +53,9 @@ func (a *app) remote(cmd *cobra.Command, localFlags ...string) *cobra.Command {
 			return cmdline.UsageError(err)
 		}
 		defer a.client.Close()
+		if f.tokenFile == "" {
+			server.FindToken(cmd.Context(), a.client)
+		}
 		return cmdline.UsageIfConfiguration(explainTLS(run(cmd, args)))
 	}
 	return cmd

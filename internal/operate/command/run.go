@@ -25,8 +25,8 @@ import (
 // Runner runs a pipeline with its HTTP interface, progress display and signal handling. Flags set its fields.
 type Runner struct {
 	// Listening, if set, is called once the run serves, with the URL of the API and the console, and the address for
-	// PostgreSQL's clients. Each is empty if its listener is off.
-	Listening func(url, postgres string)
+	// PostgreSQL's clients. Each is empty if its listener is off. tokenFile is empty unless the run has made a token.
+	Listening func(url, postgres, tokenFile string)
 	// Worker is the process's name in a cluster.
 	Worker string
 
@@ -275,7 +275,7 @@ func (r *Runner) runOnce(
 	if h.OpensLate() {
 		socketDir = "" // the socket there is the leader's
 	}
-	serving, err := r.serve(b, reg, socketDir, log)
+	serving, err := r.serve(b, reg, h.Dir(), socketDir, log)
 	if err != nil {
 		h.Drain()
 		bar.stop()

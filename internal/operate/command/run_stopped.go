@@ -55,7 +55,7 @@ func (r *Runner) serveFailedStart(ctx context.Context, t *datadir.Target, s *Sto
 	if info, serr := os.Stat(t.Dir); serr == nil && info.IsDir() {
 		socketDir = t.Dir
 	}
-	srv, serr := r.serve(b, reg, socketDir, log)
+	srv, serr := r.serve(b, reg, t.Dir, socketDir, log)
 	if serr != nil {
 		return nil, errors.Join(err, serr)
 	}

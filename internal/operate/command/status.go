@@ -157,6 +157,9 @@ func printStatus(w io.Writer, st *server.Status, format, program string) error {
 		}
 		for _, k := range st.Sinks {
 			fmt.Fprintf(w, "sink %s: %d records up to txid %d (%s)\n", k.Name, k.Records, k.Txid, k.Target)
+			if k.Waiting > 0 {
+				fmt.Fprintf(w, "  %d of them wait for its next commit, since %s\n", k.Waiting, k.WaitingSince.Format(time.RFC3339))
+			}
 		}
 	}
 	if format == FormatTable && st.Savepoints != nil {

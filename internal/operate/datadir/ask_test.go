@@ -53,7 +53,7 @@ type failingDaemon struct {
 
 func (d *failingDaemon) serve(t *testing.T, dir string) {
 	t.Helper()
-	s, err := server.Start(server.Config{Backend: d, Listen: server.ListenOff, Dir: dir})
+	s, err := server.Start(server.Config{Backend: d, Listen: server.ListenOff, SocketDir: dir})
 	if err != nil {
 		t.Fatal(err)
 	}

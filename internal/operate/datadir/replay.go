@@ -71,7 +71,7 @@ func ReplayInto(ctx context.Context, t *Target, root string, o ReplayOptions) (r
 		if rep.Before != nil {
 			return rep.Before
 		}
-		return t.keepReplayed(ctx, ro.Dir, into)
+		return t.keepReplayed(ctx, db, ro.Dir, into)
 	})
 	if err != nil {
 		return rep, err
@@ -153,13 +153,14 @@ func (t *Target) restoreOldest(ctx context.Context, db ledgerReader, from, to ba
 	return nil, nil
 }
 
-// keepReplayed completes the replayed store in dir and renames it durably.
-func (t *Target) keepReplayed(ctx context.Context, dir, to string) error {
+// keepReplayed completes the replay of original in dir, and renames it durably.
+func (t *Target) keepReplayed(ctx context.Context, original *pebblestate.DB, dir, to string) error {
 	db, err := t.open(ctx, dir)
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(ensureBase(ctx, db), db.Close()); err != nil {
+	err = withSnapshot(original, func(from *pebblestate.Snapshot) error { return pebblestate.CopyOutboxes(ctx, db, from) })
+	if err := errors.Join(err, ensureBase(ctx, db), db.Close()); err != nil {
 		return err
 	}
 	if err := platform.SyncDir(dir); err != nil {

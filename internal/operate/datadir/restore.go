@@ -170,15 +170,20 @@ func (r *restore) rollForward(ctx context.Context, dir string, to batch.Txid) er
 		return err
 	}
 	defer db.Close() //nolint:errcheck // nothing was written
-	replicates := len(r.Plan.ReceivedByServer()) > 0 || r.Plan.Following.Views != nil
-	if err := r.replayInto(ctx, dir, db, to); err != nil || !replicates {
+	if err := r.replayInto(ctx, dir, db, to); err != nil {
 		return err
 	}
 	restored, err := r.open(ctx, dir)
 	if err != nil {
 		return err
 	}
-	err = withSnapshot(db, func(old *pebblestate.Snapshot) error { return pebblestate.CopyInput(ctx, restored, old) })
+	replicates := len(r.Plan.ReceivedByServer()) > 0 || r.Plan.Following.Views != nil
+	err = withSnapshot(db, func(old *pebblestate.Snapshot) error {
+		if err := pebblestate.CopyOutboxes(ctx, restored, old); err != nil || !replicates {
+			return err
+		}
+		return pebblestate.CopyInput(ctx, restored, old)
+	})
 	return errors.Join(err, restored.Close())
 }
 

@@ -211,7 +211,8 @@ func (s *session) authenticate() error {
 			srv.log.Warn("PostgreSQL client refused: wrong token", "client", s.activity.Address, "user", s.activity.User)
 		}
 		return failure(pgerror.InvalidPassword, "password authentication failed for user %q", s.activity.User).
-			withHint("the password is a token from the daemon's --read-token-file or --token-file")
+			withHint("the password is a token from the daemon's --read-token-file or --token-file, " +
+				"or without those from the file PIPELINE.token in its --data directory")
 	}
 	s.token = token
 	s.send(&pgproto3.AuthenticationSASLFinal{Data: signature})

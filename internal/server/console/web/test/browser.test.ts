@@ -78,6 +78,19 @@ describe("the console in Chromium", () => {
     await shows("Healthy and keeping up");
   });
 
+  test("an address with a token signs in, and does not stay in the address bar", async () => {
+    await click("button", "Sign out");
+    await page.getByLabel("Token", { exact: true }).waitFor();
+    await page.goto(`${daemon.url}/#token=${OPERATOR_TOKEN}`);
+    await shows("Healthy and keeping up");
+    await click("button", "Sign out");
+    await page.getByLabel("Token", { exact: true }).waitFor();
+    await page.goto("about:blank");
+    await page.goto(`${daemon.url}/#token=${OPERATOR_TOKEN}`);
+    await shows("Healthy and keeping up");
+    assert(!page.url().includes(OPERATOR_TOKEN));
+  });
+
   test("the overview has the status and plots", async () => {
     await same(textOf(stat("Committed txid")), async () => `${(await status()).committed_txid}`);
     await same(textOf(stat("Lag")), () => "0");

@@ -35,3 +35,18 @@ export function followSignOuts(): void {
   addEventListener("storage", check);
   addEventListener("pageshow", check);
 }
+
+/** Signs in with the token of an address that `tridentd console` has printed, and removes it from the address bar. */
+export function followTokenLinks(): void {
+  function check() {
+    const token = new URLSearchParams(location.hash.slice(1)).get("token");
+    if (!token || !location.hash.startsWith("#token=")) return;
+    history.replaceState(null, "", "#/");
+    setToken(asToken(token));
+  }
+  check();
+  addEventListener("hashchange", check);
+}
+
+/** A header cannot hold other characters, and no token has them. */
+export const asToken = (text: string): string => text.trim().replace(/[^ -~]/g, "?");

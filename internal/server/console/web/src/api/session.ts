@@ -6,9 +6,9 @@ export const SessionContext = createContext<Session>({ role: "none", token_requi
 
 /** Returns why the user cannot change anything, or undefined for an operator. */
 export function useReadOnlyReason(): string | undefined {
-  const { role, token_required } = useContext(SessionContext);
+  const { role, token_required, token_file } = useContext(SessionContext);
   if (role === "operator") return undefined;
-  return token_required
+  return token_required && !token_file
     ? "Sign in with the operator token to make changes."
     : "To make changes, use the command line or start the daemon with --token-file.";
 }

@@ -1,4 +1,4 @@
-import { credentials, forgetTokens, setToken } from "../api/credentials";
+import { asToken, credentials, forgetTokens, setToken } from "../api/credentials";
 import { useQuery } from "../api/hooks";
 import { actions, api } from "../api/routes";
 import { SessionContext } from "../api/session";
@@ -30,12 +30,18 @@ function Gate() {
         <Failure error={error} retry={reload} />
         {session && (
           <>
-            <p>
-              Enter the token from the daemon's <code>--token-file</code> or <code>--read-token-file</code>.
-            </p>
+            {session.token_file ? (
+              <p>
+                Enter the token from <code>{session.token_file}</code>, or open the address that{" "}
+                <code>tridentd console</code> prints.
+              </p>
+            ) : (
+              <p>
+                Enter the token from the daemon's <code>--token-file</code> or <code>--read-token-file</code>.
+              </p>
+            )}
             {token && <Notice tone="error" title="The daemon does not accept this token." />}
-            {/* A header cannot hold other characters, and no token has them. */}
-            <Form onSubmit={(values) => setToken((values("token")[0] ?? "").trim().replace(/[^ -~]/g, "?"))}>
+            <Form onSubmit={(values) => setToken(asToken(values("token")[0] ?? ""))}>
               <Field label="Token" name="token" secret required />
               <Button kind="primary">Sign in</Button>
             </Form>

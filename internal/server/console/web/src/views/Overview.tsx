@@ -312,7 +312,16 @@ function Process({ status }: { status: Status }) {
 function Outputs({ status: { sinks = [], mirrors = [] } }: { status: Status }) {
   if (sinks.length + mirrors.length === 0) return null;
   const rows = [
-    ...sinks.map((s) => ({ ...s, note: s.target, state: plural(s.records, "record") })),
+    ...sinks.map((s) => ({
+      ...s,
+      note: s.target,
+      state: (
+        <>
+          {plural(s.records, "record")}
+          {s.waiting ? <small>{plural(s.waiting, "record")} not written yet</small> : null}
+        </>
+      ),
+    })),
     ...mirrors.map((m) => ({
       ...m,
       note: "mirror of the offsets",
