@@ -7,8 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
 	"github.com/tridentd/tridentd/admin"
 	"github.com/tridentd/tridentd/agg"
 	"github.com/tridentd/tridentd/codec"
@@ -84,14 +82,52 @@ func TestADeduplicationThatStartsEmptyHasForgottenNothing(t *testing.T) {
 }
 
 func TestAFillReportsTheRowsThatAreLateForIt(t *testing.T) {
-	j := newJob(t, fileTable("orders", "timestamptz", "")+"CREATE MATERIALIZED VIEW total AS SELECT count(*) FROM orders;")
+	const windows = "CREATE MATERIALIZED VIEW %s AS SELECT window_start, count(*) FROM orders, tumble(at, interval '%s') GROUP BY 1;"
+	for policy, settings := range map[string]string{
+		"stop":        "",
+		"dead_letter": "SET on_bad_record = 'dead_letter'; SET dead_letters.file.dir = 'dead';",
+		"retention":   "SET rejected.retention = '1h';",
+	} {
+		t.Run(policy, func(t *testing.T) {
+			t.Parallel()
+			j := newJob(t, settings+fileTable("orders", "timestamptz", "")+"CREATE MATERIALIZED VIEW total AS SELECT count(*) FROM orders;")
+			migrate := func(o admin.MigrateOptions) string {
+				return fmt.Sprint(must(admin.Migrate(t.Context(), admin.Target{Pipeline: engine.Wrap(j.target().Plan), DataDir: j.dir}, o)))
+			}
+			j.add("orders", rowAt("k", "12:00"))
+			j.run()
+			j.add("orders", rowAt("k", "08:00"), rowAt("k", "10:30"))
+			j.run()
+			j.text += fmt.Sprintf(windows, "hours", "1 hour")
+			expectText(t, "the report", migrate(admin.MigrateOptions{}), "the fill of hours has left out late rows (2)")
+			j.expectRows(compute.RejectedState, 2)
+
+			migrate(admin.MigrateOptions{Rebuild: []string{"hours"}})
+			j.expectRows(compute.RejectedState, 2)
+
+			j.text += fmt.Sprintf(windows, "halves", "30 minutes")
+			migrate(admin.MigrateOptions{})
+			j.add("orders", rowAt("k", "12:10"))
+			j.run()
+			j.expectRows(compute.RejectedState, 4)
+		})
+	}
+}
+
+func TestAFillDoesNotJudgeTheRowsOfOtherViews(t *testing.T) {
+	j := newJob(t, "SET on_bad_record = 'dead_letter'; SET dead_letters.file.dir = 'dead';"+fileTable("orders", "timestamptz", "")+
+		"CREATE MATERIALIZED VIEW hours AS SELECT window_start, count(*) FROM orders, tumble(at, interval '1 hour') GROUP BY 1;")
 	j.add("orders", rowAt("k", "12:00"))
 	j.run()
-	j.add("orders", rowAt("k", "08:00"), rowAt("k", "09:00"))
+	j.add("orders", rowAt("k", "08:00"))
 	j.run()
-	j.text += "CREATE MATERIALIZED VIEW hours AS SELECT window_start, count(*) FROM orders, tumble(at, interval '1 hour') GROUP BY 1;"
+	j.text += "CREATE MATERIALIZED VIEW keys AS SELECT k, count(*) FROM orders GROUP BY 1;"
 	report := must(admin.Migrate(t.Context(), admin.Target{Pipeline: engine.Wrap(j.target().Plan), DataDir: j.dir}, admin.MigrateOptions{}))
-	expectText(t, "the report", fmt.Sprint(report), "the fill of hours has left out late rows (2)")
+	if text := fmt.Sprint(report); strings.Contains(text, "late rows") {
+		t.Errorf("the report is %s", text)
+	}
+	j.expectRows("keys", 1)
+	j.expectRows(compute.RejectedState, 0)
 }
 
 // The join takes the late record for the sake of one window, and the other window rejects its pair.
@@ -203,17 +239,22 @@ CREATE MATERIALIZED VIEW hours WITH (emit = 'final') AS SELECT window_start, `+c
 	}
 }
 
-func TestRowsThatMissSomeOfTheirWindowsAreReported(t *testing.T) {
-	j := newJob(t, fileTable("orders", "timestamptz", "")+`CREATE MATERIALIZED VIEW hours AS
-  SELECT window_start, count(*) FROM orders, hop(at, interval '30 minutes', interval '1 hour') GROUP BY 1;`)
-	j.add("orders", rowAt("k", "12:10"))
-	j.run()
-	j.add("orders", rowAt("k", "11:50"))
-	var log strings.Builder
-	options := engine.Options{DataDir: j.dir, UntilCaughtUp: true, Logger: hclog.New(&hclog.LoggerOptions{Output: &log})}
-	must(0, engine.Run(t.Context(), engine.Wrap(j.target().Plan), options))
-	expectText(t, "the log", log.String(), "have missed the earlier of their sliding windows")
-	j.expectRows(compute.RejectedState, 0)
+func TestARowThatMissesSomeOfItsWindowsCountsInNone(t *testing.T) {
+	for _, options := range []string{"", "WITH (emit = 'final')"} {
+		for _, call := range []string{"count(*)", "percentile_disc(0.5) WITHIN GROUP (ORDER BY at)"} {
+			t.Run(options+call, func(t *testing.T) {
+				t.Parallel()
+				j := newJob(t, fileTable("orders", "timestamptz", "")+`CREATE MATERIALIZED VIEW hours `+options+` AS
+  SELECT window_start, k, `+call+` FROM orders, hop(at, interval '30 minutes', interval '1 hour') GROUP BY 1, 2;`)
+				j.add("orders", rowAt("first", "12:10"))
+				j.run()
+				j.add("orders", rowAt("late", "11:50"), rowAt("behind", "12:05"))
+				j.drain()
+				j.expectRows("hours", 4)
+				j.expectRows(compute.RejectedState, 1)
+			})
+		}
+	}
 }
 
 func TestAnAllowedLatenessExtendsTheHistoryOfATable(t *testing.T) {

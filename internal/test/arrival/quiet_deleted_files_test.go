@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/test/e2e"
+	"github.com/tridentd/tridentd/server"
 )
 
 func TestDeletedFilesStayIdleWithoutBeingListed(t *testing.T) {
@@ -125,6 +127,44 @@ func TestAStartStopsUntilAPartlyReadFileIsBack(t *testing.T) {
 		j.Put("a.jsonl", orders(1, 2))
 		j.Run(0)
 		j.Holds("total", "3,7")
+	}
+}
+
+// Half a line makes no batch, so no position shows it.
+func TestARestartDoesNotClearTheStopForALostLine(t *testing.T) {
+	lose := func() *e2e.Job {
+		j := spool(t, "")
+		j.Put("a.jsonl", `{"id":`)
+		j.Put("b.jsonl", orders(2))
+		stop := j.Start()
+		j.AwaitNext(1)
+		j.Await("the end of the files", func(st *server.Status) bool {
+			return !slices.ContainsFunc(st.Partitions, func(p server.PartitionStatus) bool { return p.End < 0 })
+		})
+		j.Removes(filepath.Join(j.Dir, "a.jsonl"))
+		j.Eventually(func() bool { _, isRunning := j.Status(); return !isRunning })
+		_, log := stop()
+		j.Tells(log, "its last record was not read")
+		for range 2 {
+			j.HaltsWith(batch.CodeFileMissing).Says("a.jsonl", "put the file back")
+		}
+		return j
+	}
+	j := lose()
+	j.Put("a.jsonl", orders(1))
+	j.Run(0)
+	j.Removes(filepath.Join(j.Dir, "a.jsonl"))
+	j.Run(0)
+	j.Holds("total", "2,3")
+
+	j = lose()
+	j.Replace("'json'", "'json'"+ignoreLost)
+	j.Run(0)
+	j.Replace(ignoreLost, "")
+	j.Run(0)
+	j.Holds("total", "1,2")
+	if code, said := j.Verify(); code != 0 {
+		t.Errorf("replay --verify: exit %d\n%s", code, said)
 	}
 }
 

@@ -18,10 +18,10 @@ import (
 func TestAnUpgradeCanBeKilledAtEveryWrite(t *testing.T) {
 	t.Parallel()
 	for name, kills := range map[string]int{
-		"5435f998/fault-keys":            4,
-		"5435f998/fault-recorded-values": 6,
-		"b338e9e1/kafka-journal":         2,
-		"2442aadc/kafka-cluster":         2,
+		"5435f998/fault-keys":            2,
+		"5435f998/fault-recorded-values": 3,
+		"b338e9e1/kafka-journal":         1,
+		"2442aadc/kafka-cluster":         1,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/change/definition"
 	"github.com/tridentd/tridentd/internal/plan"
+	"github.com/tridentd/tridentd/internal/test/testenv"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -84,6 +85,9 @@ func TestAStartReplacesFaultyPlans(t *testing.T) {
 	}
 }
 
+// zoneOptions has the option that the upgrade of a store with local times asks for if it has no input to examine.
+var zoneOptions = map[string]string{"d8447103/fault-needless-failures": `"types.ends.zone" = 'none'`}
+
 func TestFaultyPlansWithoutTheirInput(t *testing.T) {
 	t.Parallel()
 	for name, c := range faultyQueries {
@@ -91,6 +95,12 @@ func TestFaultyPlansWithoutTheirInput(t *testing.T) {
 			t.Parallel()
 			w := unpack(t, name)
 			log := w.startWithoutInput()
+			if option, hasLocalTimes := zoneOptions[name]; hasLocalTimes {
+				w.expectTexts(log, option)
+				w.edit(w.Pipeline, "format = 'json'", "format = 'json', "+option)
+				log = w.startWithoutInput()
+				w.edit(w.Pipeline, ", "+option, "")
+			}
 			if c.needsInput == "" {
 				w.expectTexts(log, upgradeApplied)
 			} else {
@@ -160,7 +170,11 @@ var viewName = regexp.MustCompile(`CREATE MATERIALIZED VIEW (\w+)`)
 
 func TestSoundPlansStayAndServeNewReaders(t *testing.T) {
 	t.Parallel()
-	for _, name := range soundPlans {
+	chosen := testenv.Share(t, 2)
+	for i, name := range soundPlans {
+		if !chosen(i) {
+			continue
+		}
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			w := unpack(t, name)

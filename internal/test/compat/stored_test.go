@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"maps"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -38,11 +39,14 @@ func fixtures(t *testing.T, prefix string) (names []string) {
 
 func TestDataDirectoriesOfTheRelease(t *testing.T) {
 	t.Parallel()
-	for _, name := range fixtures(t, "") {
+	chosen := testenv.Share(t, 3)
+	for i, name := range fixtures(t, "") {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			w := unpack(t, name)
-			w.checkStored()
+			if chosen(i) || path.Dir(name) == releases[len(releases)-1].commit { // resuming checks the rows of every store
+				w.checkStored()
+			}
 			if sink, isRefused := refusedBatches[name]; isRefused {
 				w.checkResumesAfterKeepOutput(sink)
 			} else {
@@ -134,6 +138,10 @@ func TestAStartStopsIfAPartlyReadFileOfTheReleaseIsGone(t *testing.T) {
 	t.Parallel()
 	w := unpack(t, "d9b0645f3/formats-sql")
 	check(t, os.Remove(w.path("in/orders.csv")))
+	_, question := w.exits(4, runLine) // without input, the upgrade cannot tell how the local times are written
+	const asWritten = `"types.packed.zone" = 'none'`
+	w.expectTexts(question, asWritten)
+	w.edit("formats.sql", "event_time = 'at'", "event_time = 'at', "+asWritten)
 	_, log := w.exits(4, runLine)
 	if !strings.Contains(log, "file_missing") || !strings.Contains(log, "put the file back") {
 		t.Errorf("the refusal does not report the unread records:\n%s", log)

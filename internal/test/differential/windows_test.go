@@ -66,10 +66,11 @@ func (p *pipeline) fixedWindow(in relation) {
 	}
 	offset := p.r.IntN(2)
 	w.shape, w.yaml = w.shape.Offset(seconds(offset)), fmt.Sprintf("%s, offset: %ds}", w.yaml, offset)
+	firstStop := fmt.Sprintf("stop - (stop - t - 1) / %[1]d * %[1]d", slide*1000) // the end of the row's earliest window
 	w.members = fmt.Sprintf(`SELECT *, n * 1000 AS start, (n + %[1]d) * 1000 AS stop
 		FROM %[2]s CROSS JOIN ints ON n BETWEEN t / 1000 - %[1]d - 1 AND t / 1000
-		WHERE (n - %[3]d) %% %[4]d = 0 AND start <= t AND t < stop AND NOT (late AND stop <= %[5]s)`,
-		size, in.name, offset, slide, in.clock.at("batch"))
+		WHERE (n - %[3]d) %% %[4]d = 0 AND start <= t AND t < stop AND NOT (late AND %[6]s <= %[5]s)`,
+		size, in.name, offset, slide, in.clock.at("batch"), firstStop)
 	w.closes = closedBy(in.clock)
 	p.aggregateWindows(in, pick(p.r, byID, byG), w)
 }

@@ -24,7 +24,7 @@ var ordered = []string{"emitter/file", "emitter/gen", "engine", "pebblestate/"}
 // exempt are the packages in those folders to which neither rule applies.
 var exempt = []string{
 	// These deal with processes and the operating system, not with results.
-	"internal/base/fswatch", "internal/base/malloc", "internal/base/platform", "internal/base/scratch",
+	"internal/base/fswatch", "internal/base/malloc", "internal/base/platform", "internal/base/private", "internal/base/scratch",
 	"internal/runtime/notice", "internal/runtime/reconcile", "internal/runtime/run",
 
 	"internal/base/keytable", // its hashes are seeded, and its order is that of insertion

@@ -77,19 +77,23 @@ var owners = map[string][]string{
 	"github.com/redis/go-redis": {"internal/client/redisdb"},
 	"github.com/Azure":          {"connect/blob/azure"},
 	"github.com/aws":            {"connect/blob/s3"},
-	"golang.org/x/oauth2":       {"emitter/kafka"},
+	"golang.org/x/oauth2":       {"emitter/kafka", "sink/icebergsink"},
 	"gocloud.dev":               {"connect/blob"},
+
+	// Tables in a lake. Only programs that ask for them link these (docs/adr/0013).
+	"github.com/apache/iceberg-go": {"sink/icebergsink"},
+	"github.com/google/uuid":       {"sink/icebergsink"},
 
 	// Copy-on-write trees. Pebble links this library too.
 	"github.com/RaduBerinde/btreemap": {"internal/runtime/compute"},
 
 	// Formats.
-	compress:                        {"emitter/file", "internal/format", "internal/runtime/inbox", "pebblestate", "savepoint", "sink/filesink"},
+	compress:                        {"emitter/file", "internal/format", "internal/runtime/inbox", "internal/runtime/outbox", "pebblestate", "savepoint", "sink/filesink"},
 	"github.com/fsnotify":           {"internal/base/fswatch"},
 	"github.com/pierrec/lz4":        {"emitter/file"},
 	"github.com/andybalholm/brotli": {"emitter/file/container"},
 	"github.com/mikelolasagasti/xz": {"emitter/file/container"},
-	"github.com/parquet-go":         {"emitter/file/container", "sink/filesink"},
+	"github.com/parquet-go":         {"emitter/file/container", "internal/format/parquetrow", "sink/icebergsink"},
 	"github.com/twmb/avro":          {"connect/schema", "emitter/file/container", "internal/format"},
 	"github.com/bufbuild":           {"internal/format"},
 	"google.golang.org":             {"connect/schema", "internal/format", "internal/lang/sql/parse"},

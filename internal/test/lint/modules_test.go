@@ -61,6 +61,13 @@ var (
 		"golang.org/x/time", "spiffe/go-spiffe",
 	}
 
+	libIceberg = library{
+		"apache", "antlr4-go/antlr", "bits-and-blooms/bitset", "cloud.google.com/go", "cockroachdb/apd", "creasty/defaults",
+		"geoarrow", "go-logr", "go.opentelemetry.io", "go.yaml.in/yaml", "goccy", "golang.org/x/exp", "golang.org/x/net",
+		"google.golang.org", "google/flatbuffers", "gopkg.in/yaml.v3", "hashicorp/golang-lru", "klauspost/cpuid",
+		"RoaringBitmap/roaring", "stretchr", "substrait-io", "twmb/avro", "twmb/murmur3", "zeebo/xxh3",
+	}
+
 	// libSQLTypes is our own package of SQL's types and functions, which takes as long to compile as a library.
 	libSQLTypes  = library{sqlFunctions}
 	libSQLParser = library{"sqlc-dev/oliphant"}
@@ -81,7 +88,7 @@ var mayLink = map[string][]library{
 	"adhoc":                    {libPebble, libPostgres, libSQLTypes, libSQLParser},
 	"admin":                    {libPebble},
 	"cli":                      {libPebble, libCommands},
-	"cmd/tridentd":             {libPebble, libCommands, libPipelineFiles, libAWS, libAzure},
+	"cmd/tridentd":             {libPebble, libCommands, libPipelineFiles, libAWS, libAzure, libIceberg},
 	"connect/blob":             {libAWS, libAzure, libGoCloud},
 	"connect/blob/azure":       {libAzure},
 	"connect/blob/gcs":         {libAWS, libAzure, libGoCloud, libGCS},
@@ -105,6 +112,7 @@ var mayLink = map[string][]library{
 	"savepoint":                {libPebble},
 	"server":                   {libMetrics},
 	"sink/filesink":            {libParquet},
+	"sink/icebergsink":         {libIceberg, libParquet, libAWS, libOAuth, libPostgres, libSQLite},
 	"sink/kafkasink":           {libKafka},
 	"sink/sqlsink":             {libPostgres, libSQLite},
 	"sink/storesink":           {libProtobuf}, // for the shapes of messages

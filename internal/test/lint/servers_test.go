@@ -8,8 +8,8 @@ import (
 )
 
 var (
-	usesServer = regexp.MustCompile(`testenv\.(Own)?(Kafka|ZooKeeper|Postgres|PostgresWithoutSlots|Redis)\(`)
-	buildTag   = regexp.MustCompile(`(?m)^//go:build .*\b(realkafka|realzk|realsql|realredis|crash)\b`)
+	usesServer = regexp.MustCompile(`testenv\.(Own)?(Kafka|ZooKeeper|Postgres|PostgresWithoutSlots|Redis|Iceberg)\(|icebergtest\.`)
+	buildTag   = regexp.MustCompile(`(?m)^//go:build .*\b(realkafka|realzk|realsql|realredis|realiceberg|crash)\b`)
 )
 
 // A plain `go test ./...` has no servers.

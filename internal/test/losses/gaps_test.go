@@ -144,7 +144,7 @@ sources:
 streams:
   unique: {from: orders, steps: [{dedup: {by: [id]}}]}
 sinks:
-  out: {from: unique, file: {dir: out}}
+  out: {from: unique, fields: [id], file: {dir: out}}
 `)
 	p.send("orders", event(1, 500, "01:00"))
 	p.run()

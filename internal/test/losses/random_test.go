@@ -28,7 +28,7 @@ import (
 // and the next edit is checked with the later ones.
 func TestRandomChains(t *testing.T) {
 	t.Parallel()
-	seeds := []uint64{1, 2, 3, 4, 5, 6, 533} // an ordinary run always has the same ones
+	seeds := []uint64{1, 2, 3, 533} // an ordinary run always has the same ones
 	if testenv.Full() || os.Getenv(testenv.SeedsVar) != "" {
 		seeds = testenv.Seeds(t, 300)
 	}

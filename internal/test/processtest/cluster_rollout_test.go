@@ -5,6 +5,8 @@ package processtest
 import (
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -42,6 +44,39 @@ func TestRolloutOfACluster(t *testing.T) {
 	master := c.awaitIdle()
 	c.checkAnswers(master, []totals{c.query(master, events)})
 	c.stopAndCheckSinks(events)
+}
+
+func TestAMasterWritesTheRowsOfAPacedSinkBeforeItYields(t *testing.T) {
+	dir := t.TempDir()
+	archive := fmt.Sprintf("sinks: {archive: {from: events, fields: [id], file: {dir: %q, commit_every: 1h}}}\n", dir)
+	c := newCluster(t, testenv.Kafka(t), 2, sharedLease,
+		"streams: {totals: {from: events, steps: [{group_by: [user]}, {aggregate: {n: count()}}]}}\n"+archive)
+	old := c.start("--on-stop=hold")
+	c.must(c.produce(t.Context(), 0, 100))
+	c.await("rows that wait", func() error {
+		st, err := c.status(old)
+		if err == nil && (len(st.Sinks) != 1 || st.Sinks[0].Waiting != 100) {
+			err = fmt.Errorf("the sinks are %+v", st.Sinks)
+		}
+		return err
+	})
+	c.edit(archive, "")
+	next := c.start("--on-stop=hold")
+	c.await("the next version", func() error {
+		st, err := c.status(next)
+		if err == nil && (st.Role != "leader" || !st.Ready) {
+			err = fmt.Errorf("it is %s: %q", st.Role, st.Reasons)
+		}
+		return err
+	})
+	files, err := filepath.Glob(filepath.Join(dir, "archive-*"))
+	if err != nil || len(files) != 1 {
+		t.Fatalf("files %q: %v", files, err)
+	}
+	text, err := os.ReadFile(files[0])
+	if rows := strings.Count(string(text), "\n"); err != nil || rows != 100 {
+		t.Errorf("%d rows: %v", rows, err)
+	}
 }
 
 // replaceWorkers rolls out the pipeline's file. It stops the master first. Each step must leave the slots spread.

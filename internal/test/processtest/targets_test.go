@@ -33,7 +33,7 @@ states:
   totals: {postgres: {url: %q, table: totals}}
   counts: {redis: {url: "redis://%s", key: counts}}
 sinks:
-  archive: {from: events, fields: [id], file: {dir: %q}}
+  archive: {from: events, fields: [id], file: {dir: %q, commit_every: 0s}}
   hook: {from: events, fields: [id], http: {url: %q}}
 zookeeper: {servers: [%q]}
 `

@@ -49,6 +49,6 @@ func TestATableThatIsLookedUpBeginsEmptyOnRequest(t *testing.T) {
 
 	p = newProject(t, "p.yaml", lookupInYAML+"states: {fee: {static: {key: k, "+feeFiles+"}}}")
 	p.write("in.jsonl", salesAt("09:00:00"))
-	p.write("fees-1.jsonl", "")
+	p.write("fees-1.jsonl", "\n")
 	p.continuesWith("a,0")
 }

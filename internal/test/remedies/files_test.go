@@ -222,22 +222,58 @@ func TestAFillOverFilesInByteOrderIsRefusedInGo(t *testing.T) {
 	p.continuesWith("a,10")
 }
 
+// A real concurrent read may happen to be in order. Here a bad record interrupts the export, and the order by name then
+// puts the changes before its rest.
 func TestAFillIsRefusedAfterFilesWereReadConcurrently(t *testing.T) {
 	t.Parallel()
-	p := newProject(t, "p.sql", "SET batch.max_records = 1;\n"+countedExports)
-	p.write("in/export-1.jsonl", `{"k":"a","n":1}`+"\n"+`{"k":"b","n":1}`+"\n"+`{"k":"c","n":1}`+"\n")
-	p.write("in/export-2.jsonl", `{"k":"d","n":2}`+"\n")
-	earlier := time.Now().Add(-time.Minute) // a file's time must be before that of the batch that finds it
-	if err := os.Chtimes(p.path("in/export-1.jsonl"), earlier, earlier); err != nil {
-		t.Fatal(err)
-	}
-	p.continuesWith("a,1 b,1 c,1 d,2")
-	p.edit("k text,", "k text PRIMARY KEY,")
-	p.command("migrate", "--rebuild", "all").fails(batch.CodeConfiguration).says("export-2.jsonl").says("order = 'arrival'")
+	const begin = `{"k":"a","n":1}` + "\n" + `{"k":"b","n":1}` + "\n"
+	const badRest = `{"k":"c","n":?}` + "\n"
+	const rest = `{"k":"c","n":1}` + "\n"
+	for name, c := range map[string]struct {
+		isRestRead bool
+		modified   time.Duration // the time of the export, from now
+	}{
+		"an old export":               {isRestRead: true, modified: -time.Hour},
+		"an export that is touched":   {isRestRead: true, modified: time.Hour},
+		"an export that is half read": {modified: time.Hour},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			p := newProject(t, "p.sql", "SET batch.max_records = 1;\n"+countedExports)
+			p.edit("paths = 'in/*'", "paths = 'export*', paths = 'changes*', order = 'name'")
+			p.write("export.jsonl", begin+badRest)
+			p.run().fails(batch.CodeBadRecord)
+			p.write("changes.jsonl", `{"k":"d","n":2}`+"\n"+`{"k":"e","n":2}`+"\n") // the last line may share the failing batch
+			p.run().fails(batch.CodeBadRecord)
+			p.write("export.jsonl", begin+rest)
+			if c.isRestRead {
+				p.continuesWith("a,1 b,1 c,1 d,2 e,2")
+			}
+			p.check(os.Chtimes(p.path("export.jsonl"), time.Time{}, time.Now().Add(c.modified)))
 
-	p.edit("format = 'json'", "format = 'json', order = 'arrival'")
-	p.command("migrate", "--rebuild", "all").succeeds()
-	p.continuesWith("a,1 b,1 c,1 d,2")
+			p.edit("k text,", "k text PRIMARY KEY,")
+			p.edit(", order = 'name'", "")
+			p.command("migrate", "--rebuild", "all").fails(batch.CodeConfiguration).says("changes.jsonl").says("order = 'arrival'")
+
+			p.edit("format = 'json'", "format = 'json', order = 'arrival'")
+			p.command("migrate", "--rebuild", "all").succeeds()
+			p.continuesWith("a,1 b,1 c,1 d,2 e,2")
+		})
+	}
+}
+
+func TestAFillIsRefusedIfAppendedLinesWereOvertaken(t *testing.T) {
+	t.Parallel()
+	p := newProject(t, "p.sql", countedExports)
+	p.export(9)
+	p.continuesWith("a,9")
+	p.export(10)
+	p.continuesWith("a,19")
+	p.write("in/export-9.jsonl", `{"k":"a","n":9}`+"\n"+`{"k":"b","n":1}`+"\n")
+	p.check(os.Chtimes(p.path("in/export-9.jsonl"), time.Time{}, time.Now().Add(-time.Hour))) // before export-10 was found
+	p.continuesWith("a,19 b,1")
+	p.edit("k text,", "k text PRIMARY KEY,")
+	p.command("migrate", "--rebuild", "all").fails(batch.CodeConfiguration).says("export-10.jsonl")
 }
 
 func TestAFillAcceptsFilesThatWereAppliedOnArrival(t *testing.T) {
@@ -248,6 +284,7 @@ func TestAFillAcceptsFilesThatWereAppliedOnArrival(t *testing.T) {
 	p.export(10)
 	p.continuesWith("a,19")
 	p.write("in/export-9.jsonl", `{"k":"a","n":9}`+"\n"+`{"k":"b","n":1}`+"\n")
+	p.check(os.Chtimes(p.path("in/export-9.jsonl"), time.Time{}, time.Now().Add(time.Minute))) // the clock of files is coarse
 	p.continuesWith("a,19 b,1")
 	p.edit("k text,", "k text PRIMARY KEY,")
 	p.command("migrate", "--rebuild", "all").succeeds()

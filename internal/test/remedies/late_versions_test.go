@@ -117,3 +117,30 @@ func TestALateVersionStopsAPipelineInGo(t *testing.T) {
 	p.write("fees.jsonl", feesFrom(8, 10, 9))
 	p.run().fails(batch.CodeBadRecord).says("line 3").says("earlier lookups")
 }
+
+func TestRemedyForPlanChangedByAnAddedHistory(t *testing.T) {
+	t.Parallel()
+	p := newProject(t, "p.yaml", `
+pipeline: p
+sources:
+  sales: {file: {paths: [in.jsonl]}, decode: json, types: {k: string, at: timestamp}, time: {field: at}}
+  fees: {file: {paths: [fees.jsonl]}, decode: json, types: {k: string, fee: int, at: timestamp}, time: {field: at}}
+states:
+  current: {latest: {from: fees, key: k}}
+streams:
+  totals:
+    from: sales
+    steps:
+      - lookup: {state: current, key: k, as: f}
+      - group_by: [k]
+      - aggregate: {n: sum(f.fee)}`)
+	p.write("in.jsonl", "")
+	p.write("fees.jsonl", feesFrom(8, 10))
+	p.run().succeeds()
+	p.edit("key: k}}", "key: k, history: 1d}}")
+	p.edit("as: f}", "as: f, as_of: at}")
+	refusal := p.command("migrate", "--accept").fails(batch.CodePlanChanged).says("would not find its stored rows")
+	refusal.follow("migrate").succeeds()
+	p.write("in.jsonl", salesAt("09:30:00"))
+	p.continuesWith("a,8")
+}

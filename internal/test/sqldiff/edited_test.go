@@ -25,7 +25,11 @@ import (
 // errors of a new store that reads the same input with the final file.
 func TestEditedEqualsNew(t *testing.T) {
 	t.Parallel()
-	for _, seed := range testenv.Seeds(t, 36) {
+	seeds := 12
+	if testenv.Full() {
+		seeds = 100
+	}
+	for _, seed := range testenv.Seeds(t, seeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 73))
 			p := newEditedPipeline(t)

@@ -29,7 +29,11 @@ func TestListsEqualPostgres(t *testing.T) {
 		views = append(views, view{name: fmt.Sprint("v", i), query: ordersWithLists + spellItems.Replace(query)})
 	}
 	pg := newOracle(t)
-	for _, seed := range chosenSeeds(t, max(*seeds, 2)) {
+	n := uint64(1)
+	if testenv.Full() {
+		n = 4
+	}
+	for _, seed := range chosenSeeds(t, max(*seeds, n)) {
 		compare(t, pg, rand.New(rand.NewPCG(seed, 1)), views, false)
 	}
 }

@@ -8,7 +8,7 @@
 // temporary directory. Proxy sits between a client and a server, and delays traffic, drops it or cuts connections.
 //
 // Build tags mark what a test needs: realkafka for a real broker, realzk for ZooKeeper (or both), realsql for
-// PostgreSQL, realredis for Redis, and crash for tests that kill processes.
+// PostgreSQL, realredis for Redis, realiceberg for Iceberg, and crash for tests that kill processes.
 package testenv
 
 import (

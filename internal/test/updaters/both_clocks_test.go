@@ -133,7 +133,8 @@ func (m *reminderModel) hasEnded(start, now int64) bool {
 	return m.slide > 0 && start+windowSeconds <= m.watermark
 }
 
-func (m *reminderModel) openWindows(r reminder, now int64) (starts []int64) {
+// windowsOf returns the starts of a record's windows, or nil if it is late.
+func (m *reminderModel) windowsOf(r reminder, now int64) (starts []int64) {
 	if m.slide == 0 {
 		return []int64{0}
 	}
@@ -142,15 +143,19 @@ func (m *reminderModel) openWindows(r reminder, now int64) (starts []int64) {
 		at = now
 	}
 	for start := at - windowSeconds + 1; start <= at; start++ {
-		if start%m.slide == 0 && !m.hasEnded(start, now) {
-			starts = append(starts, start)
+		if start%m.slide != 0 {
+			continue
 		}
+		if m.hasEnded(start, now) {
+			return nil
+		}
+		starts = append(starts, start)
 	}
 	return starts
 }
 
 func (m *reminderModel) add(r reminder, now int64) {
-	starts := m.openWindows(r, now)
+	starts := m.windowsOf(r, now)
 	if starts == nil {
 		m.late++
 	}

@@ -204,7 +204,9 @@ func TestSQLFromCSV(t *testing.T) {
 		{typ: "interval", want: "NULL"},
 		{typ: "jsonb", want: "NULL"},
 		{typ: "text[]", want: "NULL"},
-		{typ: "text", want: ""},
+		{typ: "text", want: "NULL"},
+		{typ: "text", sent: `""`, want: ""},
+		{typ: "text", want: "", options: ", nulls = 'listed'"},
 		{typ: "text", sent: `""`, want: "NULL", options: ", null_values = ''"},
 		{typ: "text", want: "NULL", options: copies},
 		{typ: "text", sent: `""`, want: "", options: copies},
@@ -416,5 +418,33 @@ func TestSQLRemoveSeesConvertedValues(t *testing.T) {
 	in := texts(kafka+"format = 'json', remove = 'left == 0'", `{"id":1,"left":0.04}`, `{"id":2,"left":0.05}`)
 	if got := in.rows(t, `id int PRIMARY KEY, "left" numeric(5,1)`, "id"); got != "2" {
 		t.Errorf("rows %q", got)
+	}
+}
+
+func TestTheTimesOfSchemasAndChangeEventsAreConverted(t *testing.T) {
+	t.Parallel()
+	avro := func(logicalType string) input { // the time is 0
+		schema := `{"type":"record","name":"R","fields":[{"name":"id","type":"long"},
+			{"name":"c","type":{"type":"long","logicalType":"` + logicalType + `"}}]}`
+		return withSchemaFile(t, "avro", schema, []byte("\x02\x00"))
+	}
+	const message = `syntax = "proto3"; import "google/protobuf/timestamp.proto";
+		message R { int64 id = 1; google.protobuf.Timestamp c = 2; }`
+	event := func(at string) input {
+		return texts(kafka+"format = 'debezium'", `{"op":"c","after":{"id":1,"c":"`+at+`"}}`)
+	}
+	for _, c := range []struct {
+		in        input
+		typ, want string
+	}{
+		{avro("timestamp-millis"), "timestamp", "1970-01-01 01:00:00"},
+		{avro("local-timestamp-millis"), "timestamp", "1970-01-01 00:00:00"},
+		{avro("local-timestamp-millis"), "timestamptz", "1970-01-01 00:00:00+01"},
+		{withSchemaFile(t, "protobuf", message, []byte("\x08\x01\x12\x02\x08\x3c")), "timestamp", "1970-01-01 01:01:00"},
+		{event("2026-07-01T10:00:00Z"), "timestamp", "2026-07-01 12:00:00"},
+		{event("2026-07-01T10:00:00"), "timestamp", "2026-07-01 10:00:00"},
+	} {
+		c.in.setup += "SET timezone = 'Europe/Paris';"
+		c.in.expect(t, c.typ, c.want)
 	}
 }

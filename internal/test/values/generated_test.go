@@ -11,7 +11,7 @@ const exitInvalid = 2
 
 const generatedOrders = `CREATE TABLE orders (day date NOT NULL, clock time,
 		at timestamp GENERATED ALWAYS AS (day + clock) STORED, units int, twice int GENERATED ALWAYS AS (2 * units) STORED)
-		WITH (connector = 'file', paths = '*.csv', format = 'csv', event_time = 'at', compute_generated = true);
+		WITH (connector = 'file', paths = '*.csv', format = 'csv', event_time = 'at');
 	CREATE MATERIALIZED VIEW hours AS SELECT window_start::time AS start, sum(twice), max(at)::time
 		FROM orders, tumble(at, interval '1 hour') GROUP BY window_start;`
 
@@ -69,22 +69,21 @@ func TestMistakesInGeneratedColumns(t *testing.T) {
 	}{
 		{[]string{"day + clock", "now()"}, "depends on more than its row"},
 		{[]string{"day + clock", "day + cloak"}, "cloak"},
-		{[]string{"= true", "= 'maybe'"}, "must be true or false"},
-		{[]string{"twice int", "twice int PRIMARY KEY"}, "is in the primary key"},
-		{[]string{"NOT NULL", "PRIMARY KEY", "= true", "= true, remove = 'twice > 4'"}, "remove cannot read"},
+		{[]string{"= 'at'", "= 'at', compute_generated = 'maybe'"}, "must be true or false"},
+		{[]string{"twice int", "twice int PRIMARY KEY"}, "compute_generated = false"},
+		{[]string{"NOT NULL", "PRIMARY KEY", "= 'at'", "= 'at', remove = 'twice > 4'"}, "remove cannot read"},
 	} {
 		file := strings.NewReplacer(c.edits...).Replace(generatedOrders)
 		expectText(t, projectWithOrders(t).run(exitInvalid, file), c.want)
 	}
 }
 
-func TestGeneratedColumnsAreReadByDefault(t *testing.T) {
+func TestGeneratedColumnsCanBeRead(t *testing.T) {
 	t.Parallel()
 	p := newProject(t)
 	p.write("1.csv", "day,clock,units,at,twice\n2026-03-02,09:10,2,2026-03-02 01:00,9\n2026-03-02,09:10,2,2026-03-03,9\n")
-	p.run(0, strings.Replace(generatedOrders, ", compute_generated = true", "", 1))
+	p.run(0, strings.Replace(generatedOrders, "= 'at'", "= 'at', compute_generated = false", 1))
 	p.selects("TABLE hours", "01:00:00,9,01:00:00")
-	expectText(t, p.succeeds("validate", p.path("p.sql")), "compute_generated = true")
 }
 
 func TestGeneratedEventTimesInDeduplicationAndLookups(t *testing.T) {

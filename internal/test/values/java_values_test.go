@@ -102,7 +102,7 @@ func TestMistakesInValuesFromJava(t *testing.T) {
 		{"value date", java, json, "no serializer for column value, which has the type date"},
 		{"value numeric", json, java, "no serializer for the value, which is a decimal"},
 		{"a int, b int", json, java, "writes one field, and there are 2"},
-		{"a int", "format = 'csv', separator = '||'", json, "is not a valid separator"},
+		{"a int", "format = 'csv', separator = '||'", json, `separator is "||", expected one ASCII character`},
 	} {
 		expectText(t, s.run(exitInvalid, s.relay(c.columns, c.reads, c.writes, "TABLE t")), c.want)
 	}

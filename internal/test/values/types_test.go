@@ -118,6 +118,6 @@ func TestEmptyCellIsNullUnlessItIsAValue(t *testing.T) {
 	p := newProject(t)
 	p.write("in.csv", "id,address,clock,lexemes,code\n1,,,,\n")
 	p.run(0, `CREATE TABLE src (id int PRIMARY KEY, address inet, clock time, lexemes tsvector, code char(1))
-		WITH (connector = 'file', paths = 'in.csv', format = 'csv')`)
+		WITH (connector = 'file', paths = 'in.csv', format = 'csv', nulls = 'listed')`)
 	expectText(t, p.exits(0, "query", "src", "--format", "json"), `"address": null, "clock": null, "lexemes": "", "code": " "`)
 }

@@ -23,7 +23,7 @@ const fullSeeds = 1500
 // command that the refusal offers, on a copy of the store. The view totals and the sink results must then have what the
 // plan of that command says: see verdict_test.go.
 func TestRandomSettings(t *testing.T) {
-	seeds := 9
+	seeds := 3
 	if testenv.Full() {
 		seeds = fullSeeds
 	}

@@ -79,7 +79,10 @@ func (c *lateChain) inGo() *engine.Pipeline {
 		return p
 	}
 	shape := window.Tumbling(seconds(chainSize))
-	if c.window == "session" {
+	switch c.window {
+	case "sliding":
+		shape = window.Sliding(seconds(chainSize), seconds(chainSlide))
+	case "session":
 		shape = window.Session(seconds(chainSize))
 	}
 	grouped := engine.GroupByWindow(rows, shape, chainRow.key, "k", engine.AllowedLateness(seconds(c.allowed)), engine.Retention(0))
@@ -118,8 +121,12 @@ func (c *lateChain) inYAML() string {
 	since := "at"
 	if c.window != "none" {
 		since = "window_start"
+		shape := fmt.Sprintf("%s: %ds", c.window, chainSize)
+		if c.window == "sliding" {
+			shape += fmt.Sprintf(", every: %ds", chainSlide)
+		}
 		steps = append(steps,
-			fmt.Sprintf("window: {%s: %ds, allowed_lateness: %ds}", c.window, chainSize, c.allowed),
+			fmt.Sprintf("window: {%s, allowed_lateness: %ds}", shape, c.allowed),
 			"group_by: [k]", "{aggregate: {v: sum(v)}, emit: closed}")
 	}
 	return fmt.Sprintf(`pipeline: chain
@@ -172,6 +179,8 @@ func (c *lateChain) inSQL() string {
 	switch c.window {
 	case "tumbling":
 		query = fmt.Sprintf(grouped, sum, fmt.Sprintf("steps, tumble(at, interval '%d s')", chainSize))
+	case "sliding":
+		query = fmt.Sprintf(grouped, sum, fmt.Sprintf("steps, hop(at, interval '%d s', interval '%d s')", chainSlide, chainSize))
 	case "session":
 		const sessions = "(SELECT *, session_start(at, interval '%d s') OVER (PARTITION BY k) window_start FROM steps) s"
 		query = fmt.Sprintf(grouped, sum, fmt.Sprintf(sessions, chainSize))

@@ -39,6 +39,7 @@ const (
 	chainTTL    = 5
 	chainWithin = 3 // a record of b matches those of a that are up to this much later
 	chainSize   = 6 // of a window, or the gap of a session
+	chainSlide  = 2
 )
 
 // lateChain takes the records of the source a through some steps and a window to the sink out. A deduplication goes by
@@ -70,14 +71,14 @@ func drawLateChain(seed uint64) *lateChain {
 	if c.has("dedup") && c.has("lookup") && c.language != "sql" && c.sometimes(2, "dedup after the lookup") {
 		c.steps[0], c.steps[1] = c.steps[1], c.steps[0]
 	}
-	c.window = c.oneOf("window", "none", "tumbling", "tumbling", "session", "session")
+	c.window = c.oneOf("window", "none", "tumbling", "sliding", "session", "session")
 	if c.window == "session" && c.language == "sql" && c.has("join") { // the results of a join have no column with their time
 		c.window = "tumbling"
 	}
 	if c.window != "none" && c.sometimes(2, "allowed lateness") {
 		c.allowed = pick[int64](c.r, 4, 15)
 	}
-	c.retracts = c.window == "session" && c.language == "sql" && c.sometimes(2, "retracting sessions")
+	c.retracts = c.window != "none" && c.language == "sql" && c.sometimes(2, "retracting windows")
 	c.hasLateness = !c.sometimes(4, "no lateness")
 	if c.hasLateness {
 		c.lateness = pick[int64](c.r, 0, 2)
@@ -315,6 +316,9 @@ func pairs(left, right []located) (all []located) {
 }
 
 func (c *lateChain) inWindows(rows []located) (all []chainResult) {
+	if c.window == "sliding" {
+		rows = atWindowStarts(rows)
+	}
 	slices.SortFunc(rows, func(a, b located) int { return cmp.Or(cmp.Compare(a.K, b.K), cmp.Compare(a.At, b.At)) })
 	for i, r := range rows {
 		result := chainResult{r.K, r.At, r.V}
@@ -323,6 +327,8 @@ func (c *lateChain) inWindows(rows []located) (all []chainResult) {
 		case "tumbling":
 			result.Since -= r.At % chainSize
 			continues = continues && all[len(all)-1].Since == result.Since
+		case "sliding":
+			continues = continues && rows[i-1].At == r.At
 		case "session":
 			continues = continues && r.At < rows[i-1].At+chainSize
 		default:
@@ -335,4 +341,15 @@ func (c *lateChain) inWindows(rows []located) (all []chainResult) {
 		}
 	}
 	return sortResults(all)
+}
+
+// atWindowStarts returns a copy of each row for each of its sliding windows, with the time at which that starts.
+func atWindowStarts(rows []located) (copies []located) {
+	for _, r := range rows {
+		at := r.At
+		for r.At -= at % chainSlide; r.At+chainSize > at; r.At -= chainSlide {
+			copies = append(copies, r)
+		}
+	}
+	return copies
 }

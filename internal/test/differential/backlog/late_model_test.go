@@ -15,6 +15,8 @@ type lateWindows struct {
 	HasEarly    bool
 	Interval    int64
 	Distinct    bool // the result is the number of distinct values, and not their sum
+	// Changing makes the records pass through a table, so that the aggregate is one that can retract.
+	Changing bool
 }
 
 func (w lateWindows) showsEarly() bool { return w.HasEarly || w.Lateness == 0 }
@@ -63,19 +65,33 @@ func (m *lateModel) pacer(id windowID) windowID {
 
 func (m *lateModel) isClosed(end int64) bool { return end+m.Lateness <= m.watermark }
 
-// add returns the windows that take a record.
-func (m *lateModel) add(r record) (changed []windowID) {
-	if m.Slide > 0 {
-		for start := r.At - r.At%m.Slide; start+m.Size > r.At && !m.isClosed(start+m.Size); start -= m.Slide {
-			id := windowID{r.K, start, start + m.Size}
-			m.open[id] = append(m.open[id], r.V)
-			changed = append(changed, id)
+// addToFixed returns the tumbling or sliding windows that take a record. A table's row still changes its open windows if
+// it is late.
+func (m *lateModel) addToFixed(r record) (changed []windowID, isLate bool) {
+	for start := r.At - r.At%m.Slide; start+m.Size > r.At; start -= m.Slide {
+		if m.isClosed(start + m.Size) {
+			isLate = true
+		} else {
+			changed = append(changed, windowID{r.K, start, start + m.Size})
 		}
-		return changed
+	}
+	if isLate && !m.Changing {
+		return nil, true
+	}
+	for _, id := range changed {
+		m.open[id] = append(m.open[id], r.V)
+	}
+	return changed, isLate
+}
+
+// add returns the windows that take a record.
+func (m *lateModel) add(r record) (changed []windowID, isLate bool) {
+	if m.Slide > 0 {
+		return m.addToFixed(r)
 	}
 	alone := windowID{r.K, r.At, r.At + m.Size}
 	if m.isClosed(alone.End) || r.At < m.closedUntil[r.K] {
-		return nil
+		return nil, true
 	}
 	merged, values := alone, []int64{r.V}
 	for id, its := range m.open {
@@ -86,7 +102,7 @@ func (m *lateModel) add(r record) (changed []windowID) {
 		}
 	}
 	m.open[merged] = values
-	return []windowID{merged}
+	return []windowID{merged}, false
 }
 
 func (m *lateModel) valueOf(values []int64) (sum int64) {
@@ -122,8 +138,8 @@ func (m *lateModel) timingOf(id windowID, isChanged bool, clock int64) string {
 func (m *lateModel) batch(records []record, clock int64) map[windowID]pane {
 	changed := map[windowID]bool{}
 	for _, r := range records {
-		taken := m.add(r)
-		if taken == nil {
+		taken, isLate := m.add(r)
+		if isLate {
 			m.rejected++
 		}
 		for _, id := range taken {

@@ -40,8 +40,6 @@ type lateCase struct {
 	dice
 	lateWindows
 	language string
-	// changing makes the records pass through a table, so that the aggregate is one that can retract.
-	changing bool
 	batches  [][]record
 }
 
@@ -63,8 +61,8 @@ func drawLateCase(seed uint64) *lateCase {
 	case "each batch":
 		c.HasEarly = true
 	}
-	c.changing = c.language == "yaml" && c.sometimes(2, "changing rows")
-	countsDistinct := c.language == "sql" || c.language == "yaml" && (c.Slide > 0 || c.changing)
+	c.Changing = c.language == "yaml" && c.sometimes(2, "changing rows")
+	countsDistinct := c.language == "sql" || c.language == "yaml" && (c.Slide > 0 || c.Changing)
 	c.Distinct = countsDistinct && c.sometimes(2, "count_distinct")
 	c.drawBatches()
 	return c
@@ -259,7 +257,7 @@ func (c *lateCase) inYAML() string {
 		settings += fmt.Sprintf(", early_results: %ds", c.Interval)
 	}
 	from, states := "a", ""
-	if c.changing {
+	if c.Changing {
 		from, states = "table", "states: {table: {latest: {from: a, key: lane, fields: [k, v, at]}}}\n"
 	}
 	call := "sum(v)"

@@ -77,7 +77,7 @@ savepoints: {to: "`+server.URL("shared", "allowed/savepoints")+`"}
 sources: {in: {file: {paths: [in.jsonl]}, decode: json, types: {n: int}}}
 streams: {total: {from: in, steps: [{aggregate: {rows: count()}}]}}
 sinks:
-  each: {from: in, fields: [n], file: {dir: "`+server.URL("shared", "allowed/each")+`"}}
+  each: {from: in, fields: [n], file: {dir: "`+server.URL("shared", "allowed/each")+`", commit_every: 0s}}
   rolled: {from: in, fields: [n], file: {dir: "`+server.URL("shared", "allowed/rolled")+`", roll: {size: 8KiB}}}
 `)
 	var input []string

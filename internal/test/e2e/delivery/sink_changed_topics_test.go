@@ -75,6 +75,26 @@ func TestTombstonesReachTheirRowsIfATopicGrowsDuringAStop(t *testing.T) {
 	}
 }
 
+func TestARenamedSinkKeepsItsKeysInATopicThatHasGrown(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []string{"plain", "routed"} {
+		t.Run(kind, func(t *testing.T) {
+			s := newShared(e2e.FakeBrokers(t))
+			j := s.copying(kind)
+			s.order("1:a", "2:a", "3:a", "4:a")
+			j.Run(0)
+			count := s.grow()
+			j.Replace("CREATE TABLE a WITH", "CREATE TABLE renamed WITH")
+			j.Succeeds("migrate", "--accept", "--backfill", "renamed")
+			s.order("1:", "2:", "3:", "4:")
+			j.Run(0)
+			if n := count(); n > 0 {
+				t.Errorf("the new partition has %d records", n)
+			}
+		})
+	}
+}
+
 func TestATopicThatIsRecreatedDuringAStopIsNoticed(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"plain", "routed", "slots"} {

@@ -28,7 +28,7 @@ import (
 // TestKillWithFormsOfFiles writes the lines of a file to CSV, to Parquet in four folders, and to JSON lines in a bucket, in a process that is
 // killed by SIGKILL again and again. Each line must be in one file of each form, once, and no file may be other than one of a run that nobody
 // disturbs, the manifests included.
-func TestKillWithFormsOfFiles(t *testing.T) { killWithFiles(t, "") }
+func TestKillWithFormsOfFiles(t *testing.T) { killWithFiles(t, "commit_every: 0s, ") }
 
 // TestKillWithRolledFiles does the same with files that some batches share.
 func TestKillWithRolledFiles(t *testing.T) { killWithFiles(t, "roll: {size: 16KiB, every: 24h}, ") }
@@ -233,7 +233,7 @@ func countParquet(t *testing.T, name string, b []byte, seen map[int]int) {
 	t.Helper()
 	type row struct {
 		N  int64     `parquet:"n"`
-		At time.Time `parquet:"at,timestamp(nanosecond)"`
+		At time.Time `parquet:"at,timestamp(microsecond)"`
 	}
 	rows, err := parquet.Read[row](bytes.NewReader(b), int64(len(b)))
 	if err != nil {

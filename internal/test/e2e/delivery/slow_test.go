@@ -168,7 +168,7 @@ func toBucket(t *testing.T, s3 *s3test.Server) slowDestination {
 		}
 		return all
 	}
-	return slowDestination{fmt.Sprintf("sinks: {out: {from: in, file: {dir: %q}}}", place), rows.passed.Load, keys}
+	return slowDestination{fmt.Sprintf("sinks: {out: {from: in, file: {dir: %q, commit_every: 0s}}}", place), rows.passed.Load, keys}
 }
 
 // untilCaughtUp returns a function that starts a bounded run of a job.

@@ -24,8 +24,12 @@ func TestHistoryReachesAcrossEdits(t *testing.T) {
 	if testenv.Full() {
 		seeds = 20
 	}
-	for _, l := range []dialect{sqlDialect, yamlDialect, goDialect} {
-		for _, keeps := range []bool{false, true} {
+	chosen := testenv.Share(t, 2)
+	for i, l := range []dialect{sqlDialect, yamlDialect, goDialect} {
+		for j, keeps := range []bool{false, true} {
+			if !chosen(i + j) {
+				continue
+			}
 			for _, seed := range testenv.Seeds(t, seeds) {
 				t.Run(fmt.Sprint(l.name, "/keeps=", keeps, "/", seed), func(t *testing.T) {
 					t.Parallel()

@@ -197,7 +197,9 @@ func TestAFillIsRefusedIfAnExportWasReadAfterItsChanges(t *testing.T) {
 	j.Run(0)
 	j.Add(addedLastPrices)
 	j.FailsWith(batch.CodeConfiguration, "migrate", "--backfill", "prices").
-		Says("records/prices-0 before earlier records of records/snapshot-0")
+		Says("records/prices-0 before earlier records of records/snapshot-0").Says("order: arrival")
+	j.Replace("topics: [", "order: arrival, topics: [")
+	j.Succeeds("migrate", "--backfill", "prices")
 }
 
 func TestAFillAcceptsBatchesThatWereMerged(t *testing.T) {

@@ -39,7 +39,7 @@ func TestPagesWithPostgres(t *testing.T) {
 				Terminal: &e2e.Terminal{T: t, Dir: t.TempDir()},
 				env:      []string{"DATABASE_URL=" + e2e.NewReplicated(t, c.database).URL, "KAFKA_BROKERS=" + brokers.Addrs[0]},
 			}
-			term.FollowPage(c.page, "", term.run)
+			term.FollowPage(c.page, "iceberg", term.run) // package lake follows those blocks
 		})
 	}
 }

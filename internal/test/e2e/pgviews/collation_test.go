@@ -214,8 +214,12 @@ func TestPostgresWarnsWhereTheOrderOfTextsDiffers(t *testing.T) {
 	r.SQL("ANALYZE people")
 	r.Lacks(r.Examined(0), "collation")
 
+	const swedish = `COLLATE "sv-x-icu"`
 	r.Replace(setting, "-- unset")
+	r.Examined(2) // the file is refused, because the collation of a column would be ignored
+	r.Replace(swedish, "/* no collation */")
 	r.Examined(1, "by code point, so the rows of view first, ad hoc queries", "write "+setting)
+	r.Replace("/* no collation */", swedish)
 	r.Replace("-- unset", "SET lc_collate = 'en_US'")
 	r.Lacks(r.Examined(0, "differently under en_US.utf8", "write "+setting), "column name")
 	r.Replace("'en_US'", "'en-US-x-icu'")

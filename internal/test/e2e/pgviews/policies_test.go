@@ -108,6 +108,19 @@ func TestPostgresRefusesPoliciesInGo(t *testing.T) {
 	job(postgres.Database{URL: r.URL, IgnoreRowSecurity: true}).Run(0)
 }
 
+func TestPostgresRefusesInheritanceChildrenInGo(t *testing.T) {
+	t.Parallel()
+	r := e2e.NewReplicated(t, e2e.CreateShop+"; CREATE TABLE old () INHERITS (orders)")
+	job := func(db postgres.Database) *e2e.Job {
+		p := engine.New("shop")
+		engine.Replicate[int64, struct{ ID int64 }](p, "orders", db.Table("orders"), "id")
+		return e2e.GoJob(t, p)
+	}
+	job(postgres.Database{URL: r.URL}).Refused(2, "inheritance children", "postgres.Database.IgnoreChildren")
+	r.LeavesNothing()
+	job(postgres.Database{URL: r.URL, IgnoreChildren: true}).Run(0)
+}
+
 func TestPostgresSuspendsATableThatGetsPolicies(t *testing.T) {
 	t.Parallel()
 	f := newFollowing(t, checkSoon)
