@@ -41,14 +41,14 @@ func runBench(t *testing.T, args ...string) Report {
 
 // TestBench runs the command on few records: every program must count right, and every scenario say what it measured.
 func TestBench(t *testing.T) {
+	if !testenv.Full() {
+		t.Skip("it needs a full run, because it builds the engine twice and runs eight benchmarks")
+	}
 	args := []string{
 		"-n", "20000", "-rounds", "1", "-keys", "5000", "-seconds", "2", "-rate", "20000",
-		"drain", "keys", "operators", "replay", "live", "latency", "restart",
+		"drain", "keys", "operators", "replay", "live", "latency", "restart", "digests",
 	}
-	wantRows, wantGoals := map[string]int{"drain": 3, "keys": 2, "operators": 4, "replay": 4}, 20
-	if testenv.Full() { // this scenario compiles the engine a second time
-		args, wantRows["digests"], wantGoals = append(args, "digests"), 2, wantGoals+1
-	}
+	wantRows, wantGoals := map[string]int{"drain": 3, "keys": 2, "operators": 4, "replay": 4, "digests": 2}, 21
 	r := runBench(t, args...)
 	rows := map[string]int{}
 	for _, row := range r.Rows {
