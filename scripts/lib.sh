@@ -25,7 +25,7 @@ compile_with() {
 # use_test_build sets the compiler flags that scripts/test and .ci/run share.
 use_test_build() {
   # With -trimpath, all checkouts share compiled packages, and .ci/run can reuse them for scripts/build.
-  GOFLAGS+=" -trimpath -tags=$NO_C_ZSTD '-gcflags=all=$LEAN_COMPILE'"
+  GOFLAGS+=" -trimpath -tags=$LEAN_TAGS '-gcflags=all=$LEAN_COMPILE'"
 
   # Without inlining, these compile in two thirds of the time. cmd/tridentd imports none of them.
   compile_with -l ./examples ./internal/test
@@ -39,17 +39,18 @@ use_test_build() {
   if [[ $OSTYPE == linux* ]]; then export GO_EXTLINK_ENABLED=0; fi
 }
 
-# NO_C_ZSTD is the build tag that leaves out a large C library of Pebble, which the store does not use.
-NO_C_ZSTD=pebblegozstd
+# LEAN_TAGS leave out code that nothing uses: a large C library of Pebble, and the request tracing of gRPC, whose
+# templates make the linker keep every exported method.
+LEAN_TAGS=pebblegozstd,grpcnotrace
 
 # The build tag of each part of the tests that needs servers.
-declare -A TAG=([kafka]=realkafka [zookeeper]=realzk [sql]=realsql [redis]=realredis [crash]=crash)
+declare -A TAG=([kafka]=realkafka [zookeeper]=realzk [sql]=realsql [redis]=realredis [iceberg]=realiceberg [crash]=crash)
 
 # comma WORD...: prints the words, separated by commas.
 comma() { local IFS=,; echo "$*"; }
 
 # build_tags TAG...: prints the value for the flag -tags.
-build_tags() { comma "$NO_C_ZSTD" "$@"; }
+build_tags() { comma "$LEAN_TAGS" "$@"; }
 
 # temp_root prints where temporary files go: in memory, unless TMPDIR is set or /dev/shm is small or forbids execution.
 # Tests sync tens of thousands of times, and on a disk each sync waits for the linker's output.

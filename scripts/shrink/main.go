@@ -26,12 +26,12 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-const buildTags = "realkafka,realsql,crash,pebblegozstd"
+const buildTags = "realkafka,realsql,crash,pebblegozstd,grpcnotrace"
 
 var (
 	first    = flag.Uint64("first", 1, "the first seed")
 	seeds    = flag.Uint64("seeds", 1, "the number of seeds")
-	short    = flag.Bool("short", false, "leave out the packages that CI has no time for")
+	short    = flag.Bool("short", false, "leave out the slowest packages")
 	pattern  = flag.String("run", "", "run the tests whose PACKAGE.NAME matches this `regexp`, with every seed")
 	reducing = flag.Bool("reduce", false, "find the thresholds that each failure needs")
 	parallel = flag.Int("p", runtime.NumCPU(), "the number of tests that run at once")
