@@ -23,7 +23,9 @@ func (f *partition) noteRead() {
 		f.foundBytes = c.info.Size()
 	}
 	isPlain := !c.complete && c.form.encoding == "" // otherwise c.pos does not count the bytes of the file
-	if isPlain && c.pos >= f.foundBytes || f.ended && f.waits == forNothing {
+	// A worker may report an end that it saw before extendFoundEnds moved the boundary.
+	isAtEnd := f.ended && f.waits == forNothing && c.info.Size() >= f.foundBytes
+	if isPlain && c.pos >= f.foundBytes || isAtEnd {
 		f.settleFoundEnd()
 	}
 }
@@ -55,6 +57,7 @@ func (e *Emitter) extendFoundEnds(infos map[string]os.FileInfo) {
 		}
 		f.foundBytes = info.Size()
 		f.foundEnd = unknownEnd
+		f.grownTo = info.Size()
 		f.waited = 0
 		e.wake(f)
 	}

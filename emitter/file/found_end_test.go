@@ -102,3 +102,40 @@ func TestAFileThatWasFoundWhileItWasCopiedComesBeforeLaterFiles(t *testing.T) {
 	}
 	r.expect(append(slices.Repeat([]string{"a"}, more), "b")...)
 }
+
+func TestAnEndThatAWorkerReportsLateDoesNotLetALaterFilePass(t *testing.T) {
+	dir := t.TempDir()
+	put(t, filepath.Join(dir, "a"), "first\n")
+	source := Source{globs: []string{"*"}, tuning: quick}
+	source.workers = 0 // the test takes the steps of a worker
+	em, err := source.Open("src", emitter.Lines, emitter.Env{Dir: dir, OrderMatters: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	e := em.(*Emitter)
+	r := mustBegin(t, e, nil)
+	defer r.close()
+	e.mu.Lock()
+	f := e.pick()
+	b, err := f.cut.cut(t.Context(), growing)
+	if err != nil {
+		t.Fatal(err)
+	}
+	e.acceptBlock(f, b)
+	_, end := f.cut.cut(t.Context(), growing)
+	e.mu.Unlock()
+
+	appendFile(t, filepath.Join(dir, "a"), "second\n")
+	put(t, filepath.Join(dir, "b"), "b\n")
+	if _, err := e.LiveEnds(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	e.mu.Lock()
+	e.stopped(f, end, growing)
+	if f.foundEnd != unknownEnd || f.ended {
+		t.Errorf("the file counts as read: its boundary is %d, and ended is %t", f.foundEnd, f.ended)
+	}
+	e.mu.Unlock()
+	e.wg.Go(e.read)
+	r.expect("first", "second", "b")
+}

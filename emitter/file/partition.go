@@ -59,7 +59,7 @@ type partition struct {
 	waited   int    // polls since the last record
 	quiet    int    // polls since the last change
 	active   bool   // it is new, or was reported to have grown, and has not been quiet since; see Emitter.isFinal
-	grownTo  int64  // the size that a notification found while the file was being read
+	grownTo  int64  // the size that a notification or a listing found while the file was being read
 
 	failed   error       // a permanent error at next
 	trouble  error       // a transient error; reading is retried after the next poll
