@@ -1,5 +1,5 @@
-// Package bucket defines the interface to object stores such as S3 that savepoints and sinks use, and opens a store by
-// its URL. Importing a package below connect/blob, such as connect/blob/s3, registers its URL scheme.
+// Package bucket defines the interface to object stores such as S3 that savepoints, sources and sinks use, and opens a
+// store by its URL. Importing a package below connect/blob, such as connect/blob/s3, registers its URL scheme.
 package bucket
 
 import (
@@ -50,6 +50,8 @@ type Object struct {
 	Key     string
 	Size    int64
 	Written time.Time
+	// Version changes whenever the object gets other content, as an ETag does. It is empty if the store has none.
+	Version string
 }
 
 // Opener opens the bucket at a URL, and returns the part of the URL's path that is a key prefix.

@@ -8,9 +8,12 @@ package blob
 import (
 	"cmp"
 	"context"
+	"encoding/hex"
 	"errors"
 	"io"
 	"net/url"
+	"strconv"
+	"time"
 
 	"gocloud.dev/blob"
 	_ "gocloud.dev/blob/azureblob" // azblob:// in Open
@@ -23,6 +26,7 @@ import (
 	_ "github.com/tridentd/tridentd/connect/blob/files" // file:// in bucket.Open
 	"github.com/tridentd/tridentd/connect/blob/internal/store"
 	_ "github.com/tridentd/tridentd/connect/blob/s3" // s3:// in bucket.Open
+	"github.com/tridentd/tridentd/internal/client/bucketport"
 )
 
 // Open opens the bucket at a URL with the driver that is registered with gocloud.dev for its scheme, and checks that the
@@ -44,7 +48,10 @@ func Of(b *blob.Bucket, name string) *Bucket { return &Bucket{store.New(driver{b
 // Bucket implements bucket.Copier with a bucket of gocloud.dev.
 type Bucket struct{ copier }
 
-type copier = bucket.Copier
+type copier interface {
+	bucket.Copier
+	bucketport.Ranger
+}
 
 // driver implements store.Driver.
 type driver struct{ b *blob.Bucket }
@@ -66,13 +73,32 @@ func (d driver) List(ctx context.Context, q store.Query) (objects []bucket.Objec
 		case o.IsDir:
 			prefixes = append(prefixes, o.Key)
 		default:
-			objects = append(objects, bucket.Object{Key: o.Key, Size: o.Size, Written: o.ModTime})
+			objects = append(objects, bucket.Object{Key: o.Key, Size: o.Size, Written: o.ModTime, Version: versionOf(o.MD5, o.ModTime)})
 		}
 	}
 }
 
 func (d driver) Open(ctx context.Context, key string) (io.ReadCloser, error) {
 	return d.b.NewReader(ctx, key, nil)
+}
+
+// OpenRange implements store.RangeDriver. A reader of gocloud.dev does not report a version, so a second request does. It
+// comes last, so that it notices an object that was replaced before the download began.
+func (d driver) OpenRange(ctx context.Context, key string, offset, length int64) (io.ReadCloser, bucket.Object, error) {
+	r, err := d.b.NewRangeReader(ctx, key, offset, length, nil)
+	if err != nil {
+		return nil, bucket.Object{}, err
+	}
+	now, err := d.b.Attributes(ctx, key)
+	if err != nil {
+		return nil, bucket.Object{}, errors.Join(err, r.Close())
+	}
+	return r, bucket.Object{Size: now.Size, Version: versionOf(now.MD5, now.ModTime)}, nil
+}
+
+// versionOf returns bucket.Object.Version, because the listings of gocloud.dev have no ETag. md5 may be nil.
+func versionOf(md5 []byte, written time.Time) string {
+	return cmp.Or(hex.EncodeToString(md5), strconv.FormatInt(written.Unix(), 10))
 }
 
 func (d driver) Create(ctx context.Context, key string, r io.Reader) error {

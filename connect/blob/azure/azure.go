@@ -72,7 +72,9 @@ func (d driver) List(ctx context.Context, q store.Query) (objects []bucket.Objec
 		segment := value(page.Segment)
 		for _, b := range segment.BlobItems {
 			key, p := store.Unescape(value(b.Name)), value(b.Properties)
-			objects = append(objects, bucket.Object{Key: key, Size: value(p.ContentLength), Written: value(p.LastModified)})
+			objects = append(objects, bucket.Object{
+				Key: key, Size: value(p.ContentLength), Written: value(p.LastModified), Version: store.VersionOf(string(value(p.ETag))),
+			})
 		}
 		for _, p := range segment.BlobPrefixes {
 			prefixes = append(prefixes, store.Unescape(value(p.Name)))
@@ -90,13 +92,13 @@ func (d driver) Open(ctx context.Context, key string) (io.ReadCloser, error) {
 }
 
 // OpenRange implements store.RangeDriver.
-func (d driver) OpenRange(ctx context.Context, key string, offset, length int64) (io.ReadCloser, string, error) {
+func (d driver) OpenRange(ctx context.Context, key string, offset, length int64) (io.ReadCloser, bucket.Object, error) {
 	options := &blob.DownloadStreamOptions{Range: blob.HTTPRange{Offset: offset, Count: length}}
 	r, err := d.client.NewBlobClient(escape(key)).DownloadStream(ctx, options)
 	if err != nil {
-		return nil, "", err
+		return nil, bucket.Object{}, err
 	}
-	return r.Body, value(r.ContentRange), nil
+	return store.RangeResponse(r.Body, offset, value(r.ContentRange), string(value(r.ETag)))
 }
 
 func (d driver) Create(ctx context.Context, key string, r io.Reader) error {

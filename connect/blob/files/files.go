@@ -124,13 +124,39 @@ func (d driver) List(ctx context.Context, q store.Query) (objects []bucket.Objec
 		if err != nil {
 			return err
 		}
-		objects = append(objects, bucket.Object{Key: key, Size: info.Size(), Written: info.ModTime()})
+		objects = append(objects, objectOf(key, info))
 		return nil
 	})
 	return objects, prefixes, err
 }
 
-func (d driver) Open(_ context.Context, key string) (io.ReadCloser, error) {
+func objectOf(key string, info fs.FileInfo) bucket.Object {
+	version := fmt.Sprintf("%d-%d", info.Size(), info.ModTime().UnixNano())
+	return bucket.Object{Key: key, Size: info.Size(), Written: info.ModTime(), Version: version}
+}
+
+func (d driver) Open(_ context.Context, key string) (io.ReadCloser, error) { return d.open(key) }
+
+// OpenRange implements store.RangeDriver.
+func (d driver) OpenRange(_ context.Context, key string, offset, length int64) (io.ReadCloser, bucket.Object, error) {
+	f, err := d.open(key)
+	if err != nil {
+		return nil, bucket.Object{}, err
+	}
+	info, err := f.Stat()
+	if err != nil {
+		return nil, bucket.Object{}, errors.Join(err, f.Close())
+	}
+	return section{io.NewSectionReader(f, offset, length), f}, objectOf(key, info), nil
+}
+
+// section is a part of an open file.
+type section struct {
+	io.Reader
+	io.Closer
+}
+
+func (d driver) open(key string) (*os.File, error) {
 	path, err := d.path(key)
 	if err != nil {
 		return nil, err

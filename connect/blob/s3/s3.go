@@ -51,8 +51,10 @@ func (d *driver) List(ctx context.Context, q store.Query) (objects []bucket.Obje
 			return nil, nil, err
 		}
 		for _, o := range page.Contents {
-			key := store.Unescape(aws.ToString(o.Key))
-			objects = append(objects, bucket.Object{Key: key, Size: aws.ToInt64(o.Size), Written: aws.ToTime(o.LastModified)})
+			objects = append(objects, bucket.Object{
+				Key: store.Unescape(aws.ToString(o.Key)), Size: aws.ToInt64(o.Size),
+				Written: aws.ToTime(o.LastModified), Version: store.VersionOf(aws.ToString(o.ETag)),
+			})
 		}
 		for _, p := range page.CommonPrefixes {
 			prefixes = append(prefixes, store.Unescape(aws.ToString(p.Prefix)))
@@ -73,13 +75,13 @@ func (d *driver) Open(ctx context.Context, key string) (io.ReadCloser, error) {
 }
 
 // OpenRange implements store.RangeDriver.
-func (d *driver) OpenRange(ctx context.Context, key string, offset, length int64) (io.ReadCloser, string, error) {
+func (d *driver) OpenRange(ctx context.Context, key string, offset, length int64) (io.ReadCloser, bucket.Object, error) {
 	span := fmt.Sprintf("bytes=%d-%d", offset, offset+length-1)
 	out, err := d.client.GetObject(ctx, &s3.GetObjectInput{Bucket: &d.bucket, Key: escape(key), Range: &span})
 	if err != nil {
-		return nil, "", err
+		return nil, bucket.Object{}, err
 	}
-	return out.Body, aws.ToString(out.ContentRange), nil
+	return store.RangeResponse(out.Body, offset, aws.ToString(out.ContentRange), aws.ToString(out.ETag))
 }
 
 func (d *driver) Create(ctx context.Context, key string, r io.Reader) error {

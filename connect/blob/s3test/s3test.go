@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"encoding/xml"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"maps"
 	"net/http"
@@ -68,6 +69,20 @@ func (s *Server) Objects() map[string][]byte {
 	return maps.Clone(s.objects)
 }
 
+// Put creates or replaces an object.
+func (s *Server) Put(key, content string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.objects[key] = []byte(content)
+}
+
+// Delete removes an object.
+func (s *Server) Delete(key string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.objects, key)
+}
+
 // Requests returns the number of requests that the server has received.
 func (s *Server) Requests() int {
 	s.mu.Lock()
@@ -93,6 +108,7 @@ type s3Object struct {
 	Key          string
 	Size         int
 	LastModified string
+	ETag         string
 }
 
 type s3Prefix struct{ Prefix string }
@@ -211,7 +227,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case !there:
 		fail(http.StatusNotFound, "NoSuchKey")
 	default:
-		w.Header().Set("ETag", `"x"`)
+		w.Header().Set("ETag", etagOf(b))
 		http.ServeContent(w, r, "", time.Unix(1_790_000_000, 0), bytes.NewReader(b))
 	}
 }
@@ -253,10 +269,12 @@ func (s *Server) list(w http.ResponseWriter, r *http.Request) {
 			page.CommonPrefixes = append(page.CommonPrefixes, s3Prefix{at})
 			continue
 		}
-		page.Contents = append(page.Contents, s3Object{k, len(s.objects[k]), written})
+		page.Contents = append(page.Contents, s3Object{k, len(s.objects[k]), written, etagOf(s.objects[k])})
 	}
 	answer(w, page)
 }
+
+func etagOf(content []byte) string { return fmt.Sprintf(`"%08x"`, crc32.ChecksumIEEE(content)) }
 
 // bodyOf returns the content of an upload, and decodes it if it was sent in chunks.
 func bodyOf(r *http.Request) ([]byte, error) {

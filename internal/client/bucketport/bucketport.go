@@ -1,16 +1,18 @@
-// Package bucketport has what the files of Iceberg tables need from a bucket, beyond the public package bucket.
+// Package bucketport has what file sources and Iceberg tables need from a bucket, beyond the public package bucket.
 package bucketport
 
 import (
 	"context"
 	"io"
+
+	"github.com/tridentd/tridentd/bucket"
 )
 
 // Ranger is a bucket that can read a part of an object.
 type Ranger interface {
-	// OpenRange reads up to length bytes from offset, and returns the size of the whole object. The object must have a
-	// byte at offset. It returns fs.ErrNotExist if the object does not exist.
-	OpenRange(ctx context.Context, key string, offset, length int64) (r io.ReadCloser, size int64, err error)
+	// OpenRange reads up to length bytes from offset. It also returns the size and the version of the whole object, which
+	// must have a byte at offset. It returns fs.ErrNotExist if the object does not exist.
+	OpenRange(ctx context.Context, key string, offset, length int64) (io.ReadCloser, bucket.Object, error)
 }
 
 // Credentials are those of S3, or a shared access signature of Azure.

@@ -165,7 +165,7 @@ func (f files) WalkDir(root string, visit fs.WalkDirFunc) error {
 		return err
 	}
 	for _, o := range objects {
-		if err := visit(root+strings.TrimPrefix(o.Key, prefix), fs.FileInfoToDirEntry(objectInfo{o}), nil); err != nil {
+		if err := visit(root+strings.TrimPrefix(o.Key, prefix), fs.FileInfoToDirEntry(bucketport.Info{Object: o}), nil); err != nil {
 			return err
 		}
 	}

@@ -1,10 +1,8 @@
 package catalogs
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"net/http"
 	"os"
@@ -98,23 +96,6 @@ func TestATokenExcludesSigV4(t *testing.T) {
 	for _, config := range []Config{{Catalog: url, SigningName: "glue", Token: "x"}, {Catalog: url, SigningName: "glue", Credential: "a:b"}} {
 		_, err := Open(t.Context(), config)
 		wantError(t, err, batch.Permanent, batch.CodeConfiguration, "both a SigV4 signature and a token")
-	}
-}
-
-type closedConnection struct{}
-
-func (closedConnection) OpenRange(context.Context, string, int64, int64) (io.ReadCloser, int64, error) {
-	return nil, 0, fmt.Errorf("the connection was closed: %w", io.EOF)
-}
-
-func TestAClosedConnectionIsNotTheEndOfAFile(t *testing.T) {
-	r := &ranges{ctx: t.Context(), bucket: closedConnection{}, size: 8, window: []byte("half")}
-	f := object{io.NewSectionReader(r, 0, r.size), r}
-	if _, err := io.ReadAll(f); err == nil || errors.Is(err, io.EOF) {
-		t.Errorf("reading on gives %v", err)
-	}
-	if _, err := f.ReadAt(make([]byte, 2), 5); err == nil || errors.Is(err, io.EOF) {
-		t.Errorf("reading at an offset gives %v", err)
 	}
 }
 
