@@ -230,6 +230,9 @@ type Chunk struct {
 	Records []Record
 	// Fields names the columns of a delimited source with a header line (CSV); nil elsewhere.
 	Fields []string
+	// IsProjected says that the values have only the columns that the pipeline declares, and so differ after an edit. The
+	// emitter must then check by the range's Identity that its input is unchanged, because Input does not cover the values.
+	IsProjected bool
 }
 
 // Input summarizes what was read from a range. It is recorded, and every later read of the range is compared with it.

@@ -45,12 +45,15 @@ type Status struct {
 	// Such a partition is not AtEnd.
 	Throttled error
 	// Dormant is true if the partition belongs to a sequence of partitions and is not the one being read: it has been
-	// read to its end, or waits for its turn. A dormant partition does not hold the watermark back.
+	// read to its end, or waits for its turn. It is also true for a finished partition of a Finite source. A dormant
+	// partition does not hold the watermark back.
 	Dormant bool
 	// FoundEnd is the offset after the records that a file had when the emitter found it, or math.MaxInt64 until that is
 	// known. Those records may be in any order, so a source without a lateness holds its watermark until it has read them.
 	// It is 0 for a partition whose records are in the order of their arrival.
 	FoundEnd int64
+	// IsUnsorted says that the records below FoundEnd hold the watermark back even if the source has a lateness.
+	IsUnsorted bool
 }
 
 // Emitter is one source of a pipeline.

@@ -72,6 +72,15 @@ type Content struct {
 	// NullRows is true if a CSV row can have only nulls. By default, a row with a separator between all columns and nothing
 	// else then stops the run, because it may also be an unused row of a spreadsheet.
 	NullRows bool
+	// Declared, unless it is nil, has all columns that the pipeline can read. A source may leave out the others.
+	Declared []string
+}
+
+// Finite is a Source that may have a last record. Its emitter reports a partition as Dormant once that has committed.
+type Finite interface {
+	Source
+	// IsFinite reports whether the source ends. If so, not even a join by time waits for it afterwards.
+	IsFinite() bool
 }
 
 // Detecting is a Source that detects how its input is written.

@@ -9,11 +9,17 @@ func expecting(src emitter.Source, decoder any) emitter.Source {
 	dec, describes := decoder.(interface {
 		Content() (json bool, columns, numbers []string)
 	})
-	if !detects || !describes {
+	rows, declares := decoder.(interface{ DeclaredColumns() []string })
+	if !detects || !describes && !declares {
 		return src
 	}
 	var c emitter.Content
-	c.JSON, c.Columns, c.Numbers = dec.Content()
+	if describes {
+		c.JSON, c.Columns, c.Numbers = dec.Content()
+	}
+	if declares {
+		c.Declared = rows.DeclaredColumns()
+	}
 	return s.Expect(c)
 }
 

@@ -124,6 +124,9 @@ func (p *Pipeline) addSource(
 			return ss.Survey(ctx, id, framing, env, q)
 		}
 	}
+	if f, ok := src.(emitter.Finite); ok {
+		def.plan.IsFinite = f.IsFinite()
+	}
 	if rs, ok := src.(emitter.Resending); ok {
 		def.plan.Resend = rs.Resend
 	}

@@ -32,6 +32,8 @@ type Source struct {
 	Fields Fields
 	// Partitioned says that the source reads files, in a format that can take columns from their directories.
 	Partitioned bool
+	// IsFinite is the result of emitter.Finite.
+	IsFinite bool
 	// ReadsFiles is set for a source of files in SQL or YAML. None of its records is a tombstone.
 	ReadsFiles bool
 	// OrderMatters says that a result depends on the order of the records with the same key, as a table's rows do.
@@ -153,3 +155,6 @@ type StaticPart struct {
 	Partition batch.Partition
 	Chunk     batch.Chunk
 }
+
+// AcceptsIdleness reports whether a join by time goes on without a source with event time, while that is idle.
+func (s *Source) AcceptsIdleness() bool { return s.IsFinite || s.Time.AcceptsIdleness() }

@@ -61,6 +61,9 @@ func (p *Pipeline) planSource(id string, in decl.Input, framing emitter.Framing)
 			return s.Survey(ctx, id, framing, p.inDir(env), q)
 		}
 	}
+	if s, ok := in.Source.(emitter.Finite); ok {
+		out.IsFinite = s.IsFinite()
+	}
 	if s, ok := in.Source.(emitter.Resending); ok {
 		out.Resend = func(ctx context.Context, env plan.Env, records []emitter.Resent) (int, error) {
 			return s.Resend(ctx, p.inDir(env), records)

@@ -188,6 +188,22 @@ func (in *input) add(recs []batch.Record) {
 	in.n.Records += int64(len(recs))
 }
 
+// addChunk adds the records of a chunk that a later read must repeat.
+func (in *input) addChunk(c *batch.Chunk) {
+	if !c.IsProjected {
+		in.add(c.Records)
+		return
+	}
+	for i := range c.Records {
+		in.d = in.d.word(uint64(c.Records[i].Offset))
+		in.n.Bytes += int64(len(c.Records[i].Value))
+	}
+	in.n.Records += int64(len(c.Records))
+}
+
+// isSameInput compares two reads of a range. It ignores their sizes, which differ between projections.
+func isSameInput(a, b batch.Input) bool { return a.Records == b.Records && a.Digest == b.Digest }
+
 func (in *input) result() batch.Input {
 	r := in.n
 	r.Digest = in.d.sum()

@@ -287,7 +287,7 @@ func (s *Stages) feedTask(ctx context.Context, w *sourceWorker, r batch.Range) (
 	in := newInput()
 	skipped := skipper{tc: tc}
 	err = s.input(ctx, s.SourceAt[r.Source], r, func(c *batch.Chunk) error {
-		in.add(c.Records)
+		in.addChunk(c)
 		c = skipped.filter(c)
 		if s.cfg.Notices != nil && !tc.Careful {
 			s.cfg.Notices.Read(r.Partition, c, tc.PartitionColumns)
@@ -320,7 +320,7 @@ func (r *Record) CheckInput(p batch.Partition, got batch.Input) error {
 		return nil
 	}
 	for i := range r.Ranges {
-		if e := &r.Ranges[i]; e.Partition == p && e.Input != got {
+		if e := &r.Ranges[i]; e.Partition == p && !isSameInput(e.Input, got) {
 			return changedInput(r.Txid, e, got)
 		}
 	}
@@ -340,7 +340,7 @@ func changedInput(txid batch.Txid, e *txstate.RangeEntry, got batch.Input) *batc
 func Reread(ctx context.Context, em emitter.Emitter, txid batch.Txid, e *txstate.RangeEntry, yield func(*batch.Chunk) error) error {
 	in := newInput()
 	err := em.Read(ctx, e.Range, func(c *batch.Chunk) error {
-		in.add(c.Records)
+		in.addChunk(c)
 		return yield(c)
 	})
 	if got := in.result(); err == nil && got != e.Input {

@@ -11,7 +11,7 @@ import (
 // The records of a file can be in any order, as in an export that is sorted by customer. So if a source states no
 // lateness, its watermark stays where it is until the records that its files had when they were found have been read.
 // The same holds for the records that any source of a table with a history has at the start of a run, because a table is
-// seldom loaded in the order of its versions.
+// seldom loaded in the order of its versions. The files of a lake's snapshot hold the watermark even with a lateness.
 //
 // It then rises in as many steps as that took batches. A single jump would put the results of the whole file into one
 // batch, which cannot be made smaller for a sink or a cluster.
@@ -44,7 +44,7 @@ func (m *Machine) holdWatermarks(v *View, b *batch.Batch) (all []batch.HeldWater
 		previous = v.Pending[n-1].HeldWatermarks
 	}
 	for _, s := range m.timed {
-		if !s.Time.LatenessUnset {
+		if !s.waitsForUnsorted(v) {
 			continue
 		}
 		s.noteLoads(v)
@@ -61,6 +61,12 @@ func (m *Machine) holdWatermarks(v *View, b *batch.Batch) (all []batch.HeldWater
 	}
 	m.holdsWatermark = len(all) > 0
 	return all
+}
+
+// waitsForUnsorted reports whether a source's watermark waits for the records that may be in any order.
+func (s *source) waitsForUnsorted(v *View) bool {
+	isUnsorted := func(st emitter.Status) bool { return st.IsUnsorted }
+	return s.Time.LatenessUnset || slices.ContainsFunc(v.Sources[s.index].Partitions, isUnsorted)
 }
 
 // stepsOf returns the steps that remain for a source, or -1 if it is not held.
@@ -133,7 +139,7 @@ func (m *Machine) canReleaseWatermark(v *View) bool {
 	return slices.ContainsFunc(v.Times.Held, func(w batch.HeldWatermark) bool {
 		s := m.byName[w.Source]
 		unfinished, _ := s.hasUnfinishedFile(v, nil)
-		return !unfinished || !s.Time.LatenessUnset
+		return !unfinished || !s.waitsForUnsorted(v)
 	})
 }
 

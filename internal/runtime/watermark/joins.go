@@ -40,7 +40,7 @@ func (t *Times) ceilings(p *plan.Plan) []int64 {
 			reached = max(reached, t.ownMark(p, i))
 		}
 		for _, i := range side {
-			if !p.Sources[i].Time.AcceptsIdleness() {
+			if !p.Sources[i].AcceptsIdleness() {
 				all[i] = min(all[i], reached)
 			}
 		}
@@ -52,7 +52,7 @@ func (t *Times) ceilings(p *plan.Plan) []int64 {
 func HoldsJoin(p *plan.Plan, source int, isIdle func(source int) bool) bool {
 	isActive := func(i int) bool { return !isIdle(i) }
 	for side := range joinSides(p) {
-		if slices.Contains(side, source) && !p.Sources[source].Time.AcceptsIdleness() && !slices.ContainsFunc(side, isActive) {
+		if slices.Contains(side, source) && !p.Sources[source].AcceptsIdleness() && !slices.ContainsFunc(side, isActive) {
 			return true
 		}
 	}
