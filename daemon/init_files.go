@@ -11,6 +11,7 @@ import (
 	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/emitter/file/container"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/filetree"
 	"github.com/tridentd/tridentd/internal/format/csvscan"
 	"github.com/tridentd/tridentd/internal/format/hive"
 	"github.com/tridentd/tridentd/internal/format/schemacodec"
@@ -84,7 +85,7 @@ func filesAt(arg string) (path string, files []string, _ error) {
 	if len(files) > 0 {
 		return path, files, nil
 	}
-	files, err = hive.Files(arg)
+	files, err = hive.Files(filetree.Disk, arg)
 	return arg, files, err
 }
 

@@ -1,8 +1,6 @@
 package file
 
 import (
-	"os"
-
 	"github.com/tridentd/tridentd/batch"
 )
 
@@ -14,6 +12,6 @@ func (e *Emitter) IsBlank(p batch.Partition) bool {
 	if f == nil {
 		return false
 	}
-	info, err := os.Stat(f.path)
+	info, err := e.source.tree.Stat(f.path)
 	return err == nil && info.Size() == 0
 }

@@ -25,6 +25,10 @@ type block struct {
 	// isFollowed says that at least a part of a further record had been written when the block was cut.
 	isFollowed bool
 
+	// isProjected says that the records are from a Parquet or Avro file in a bucket, and may have only the declared columns.
+	// A fingerprint of them would change with the declaration, so the object's version stands in for it.
+	isProjected bool
+
 	before progress // summarizes the part of the file before raw
 
 	memory  *blockMemory // holds raw and records; nil if it is not to be reused
@@ -107,6 +111,9 @@ func (b *block) upTo(at uint32) *progress {
 // identity returns the identity of the position at offset n. It requires b.base < n <= b.next().
 func (b *block) identity(n int64) identity {
 	id := b.form
+	if b.isProjected {
+		return id
+	}
 	id.at = b.upTo(b.records[n-b.base-1].next).fingerprint()
 	below, _ := slices.BinarySearch(id.quotes, id.at.bytes)
 	id.quotes = id.quotes[:below]
@@ -131,6 +138,7 @@ func (b *block) yield(ctx context.Context, r batch.Range, yield func(*batch.Chun
 		chunks.Put(c)
 	}()
 	c.Fields = b.fields
+	c.IsProjected = b.isProjected
 	var headers []batch.Header
 	if b.form.csv != (csvscan.Dialect{}) {
 		headers = []batch.Header{{Key: csvscan.DialectHeader, Value: b.form.csv.Encode()}}

@@ -9,14 +9,32 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
+	"github.com/tridentd/tridentd/internal/base/filetree"
+	"github.com/tridentd/tridentd/internal/client/buckettree"
 )
 
 var _ doctor.Checker = Source{}
 
 // Check checks that the files exist and are readable. It does not read their content.
 func (s Source) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
+	objects, err := s.selectObjects()
+	if err != nil {
+		return []doctor.Finding{doctor.Of("files", err)}
+	}
+	if objects == nil {
+		return checkGlobs(ctx, filetree.Disk, env.Dir, s.globs)
+	}
+	buckets := buckettree.New(ctx, *objects, 0)
+	defer buckets.Close()
+	if err := buckets.Refresh(ctx); err != nil {
+		return []doctor.Finding{doctor.Of("files "+strings.Join(s.Inputs(), ", "), err)}
+	}
+	return checkGlobs(ctx, buckets, "", objects.Paths)
+}
+
+func checkGlobs(ctx context.Context, tree filetree.Tree, dir string, globs []string) []doctor.Finding {
 	var findings []doctor.Finding
-	for _, g := range s.globs {
+	for _, g := range globs {
 		if ctx.Err() != nil {
 			break
 		}
@@ -24,14 +42,14 @@ func (s Source) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
 			findings = append(findings, doctor.Of("file "+g, err))
 			continue
 		}
-		findings = append(findings, checkGlob(env.Dir, g))
+		findings = append(findings, checkGlob(tree, dir, g))
 	}
 	return findings
 }
 
-func checkGlob(dir, glob string) doctor.Finding {
+func checkGlob(tree filetree.Tree, dir, glob string) doctor.Finding {
 	f := doctor.Finding{Subject: "file " + glob, Text: "can be read"}
-	files, err := expand(dir, []string{glob}, nil)
+	files, err := expand(tree, dir, []string{glob}, nil)
 	if err != nil {
 		return doctor.Of(f.Subject, err)
 	}
@@ -43,7 +61,7 @@ func checkGlob(dir, glob string) doctor.Finding {
 		return f
 	}
 	for _, file := range files {
-		err := check(file.path)
+		err := check(tree, file.path)
 		var odd *irregular
 		switch {
 		case err == nil:
@@ -52,7 +70,7 @@ func checkGlob(dir, glob string) doctor.Finding {
 			f.Code = batch.CodeFileMissing
 			f.Text = "does not exist"
 			f.Remedy = "correct the path, or put the file there"
-			if near, ok := nearest(file.path); ok {
+			if near, ok := nearest(file.path); ok && tree == filetree.Disk {
 				f.Text += ": did you mean " + near + "?"
 			}
 		case errors.Is(err, fs.ErrPermission):

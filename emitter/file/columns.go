@@ -1,6 +1,10 @@
 package file
 
-import "slices"
+import (
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+)
 
 // Whether a Parquet or Avro file has yet to gain a column or has lost it depends on the order of the files. So while files
 // with different columns wait, they are applied in order, even if no result depends on that.
@@ -29,23 +33,38 @@ func (e *Emitter) readColumnsAtStart() {
 	if e.replaying { // the ledger has the order
 		return
 	}
+	var waiting []*partition
+	var paths []string
 	for _, f := range e.parts { // order: the files are independent
 		if !f.gone && f.acked == 0 {
-			f.columns = e.readColumns(f.path)
+			waiting = append(waiting, f)
+			paths = append(paths, f.path)
 		}
+	}
+	for i, columns := range e.readColumns(paths) {
+		waiting[i].columns = columns
 	}
 }
 
-// readColumns returns the columns of a file. It returns nil if they are not needed, or if the file cannot be opened. A
+// readColumns returns the columns of each file. They are nil if they are not needed, or if the file cannot be opened. A
 // worker reports that error. The caller must not hold e.mu, because a large backlog takes long to open.
-func (e *Emitter) readColumns(path string) []string {
+func (e *Emitter) readColumns(paths []string) [][]string {
+	columns := make([][]string, len(paths))
 	if !e.comparesColumns() {
-		return nil
+		return columns
 	}
-	s, err := e.source.open(path)
-	if err != nil {
-		return nil
+	var opening errgroup.Group
+	opening.SetLimit(e.source.files)
+	for i, path := range paths {
+		opening.Go(func() error {
+			s, err := e.source.open(path)
+			if err != nil {
+				return err
+			}
+			columns[i] = s.fields
+			return s.close()
+		})
 	}
-	_ = s.close() // nothing was written
-	return s.fields
+	_ = opening.Wait() // see above
+	return columns
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 
 	"github.com/tridentd/tridentd/internal/base/timefmt"
 )
@@ -27,10 +26,10 @@ type containerReader struct {
 const lengthSize = 4
 
 // openContainer returns a reader that the caller must close, even with an error.
-func openContainer(container Container, f *os.File, size int64, memory *sharedMemory) (*containerReader, error) {
-	c := &containerReader{container: container, file: meteredFile{File: f, memory: memory}, size: size}
-	memory.add(c)
-	memory.run(c, func() { c.header, c.err = c.open() })
+func openContainer(container Container, file meteredFile, size int64) (*containerReader, error) {
+	c := &containerReader{container: container, file: file, size: size}
+	file.memory.add(c)
+	file.memory.run(c, func() { c.header, c.err = c.open() })
 	c.frame(fmt.Appendf(nil, "%q", timefmt.WithoutLocalMarks(c.header)))
 	return c, c.err
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/tridentd/tridentd/internal/base/filetree"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
@@ -103,11 +104,15 @@ func (c *cutter) attachAt(ctx context.Context, fp fingerprint) error {
 		return err
 	}
 	if !c.fixed {
-		c.form.dialect = dialect{revision: c.form.revision, encoding: c.encodingOf(s.head)}
+		c.form.dialect = dialect{revision: c.form.revision, encoding: c.encodingOf(s.head), version: filetree.VersionOf(s.info)}
 		c.form.dialect = c.form.with(c.Source)
 	}
+	if err := c.form.checkVersion(s.info); err != nil {
+		return errors.Join(err, s.close())
+	}
 	s.decode(c.form.encoding)
-	if c.hasOnlyGrown(s) {
+	isPlainObject := c.inBucket && s.r == s.f
+	if isPlainObject && c.pos > 0 || c.hasOnlyGrown(s) {
 		_, err = s.f.Seek(c.pos, io.SeekStart)
 	} else {
 		err = c.skipTo(ctx, s, fp)
@@ -151,6 +156,9 @@ func (c *cutter) hasOnlyGrown(s *stream) bool {
 
 // unchanged reports whether two descriptions are of the same file, which was not written in between.
 func unchanged(a, b os.FileInfo) bool {
+	if filetree.VersionOf(a) != "" {
+		return filetree.Same(a, b)
+	}
 	return a != nil && b != nil && os.SameFile(a, b) && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime())
 }
 
@@ -234,7 +242,7 @@ func (l *landmarks) note(at int64, data []byte) {
 }
 
 // hold reports whether a file still has the landmarks.
-func (l *landmarks) hold(f *os.File) bool {
+func (l *landmarks) hold(f io.ReaderAt) bool {
 	var buf [landmarkSize]byte
 	for _, m := range l {
 		if m.size == 0 {

@@ -43,6 +43,6 @@ func (e *Emitter) isFinished(p batch.Position) bool {
 	if e.source.matches(p.Topic) { // a log's path may hold a later generation
 		return true
 	}
-	_, err := os.Stat(resolve(e.dir, p.Topic)) // it may only have been taken out of the source's paths
+	_, err := e.source.tree.Stat(resolve(e.dir, p.Topic)) // it may only have been taken out of the source's paths
 	return errors.Is(err, os.ErrNotExist)
 }

@@ -41,6 +41,8 @@ type dialect struct {
 	columns    string // the names of the CSV columns, as joinColumns writes them; "" for those of the header line
 	headerless bool   // the CSV file has no header line
 	revision   int    // of the Container
+
+	version string // of an object in a bucket; see bucket.Object
 }
 
 // joinColumns writes names in a form that is comparable and can be part of an identity.
@@ -123,6 +125,7 @@ type identity struct {
 	head   fingerprint // of the first records of a rotated log; zero for other files
 	job    jobFacts
 	more   bool // at least a part of a record was known to follow the position
+	isEnd  bool // no record of an object follows the position
 }
 
 func (id identity) String() string {
@@ -150,6 +153,7 @@ func (id identity) String() string {
 	add(id.columns != "", "columns=%s", id.columns)
 	add(id.headerless && id.columns != "", "headerless")
 	add(id.revision > 0, "revision=%d", id.revision)
+	add(id.version != "", "version=%s", url.QueryEscape(id.version))
 	add(id.upgraded > 0, "upgraded=%d", id.upgraded)
 	for _, at := range id.quotes {
 		add(true, "quote=%d", at)
@@ -158,6 +162,7 @@ func (id identity) String() string {
 	add(id.job.isMarked, "job")
 	add(id.job.replaces, "replaces")
 	add(id.more, "more")
+	add(id.isEnd, "end")
 	return b.String()
 }
 
@@ -198,6 +203,8 @@ func parseIdentity(s string) (identity, error) {
 			id.headerless = true
 		case "revision":
 			id.revision = int(n)
+		case "version":
+			id.version, _ = url.QueryUnescape(value) // the comparison below finds an error
 		case "upgraded":
 			id.upgraded = n
 		case "quote":
@@ -210,6 +217,8 @@ func parseIdentity(s string) (identity, error) {
 			id.job.replaces = true
 		case "more":
 			id.more = true
+		case "end":
+			id.isEnd = true
 		}
 	}
 	if _, known := encodingNamed(id.encoding); !known || id.String() != s {

@@ -18,6 +18,7 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/delay"
 	"github.com/tridentd/tridentd/internal/client/archive"
+	"github.com/tridentd/tridentd/internal/client/buckettree"
 	"github.com/tridentd/tridentd/internal/client/ownoutput"
 )
 
@@ -32,6 +33,8 @@ type Emitter struct {
 	// gathering is set while signals on ready are held back.
 	gathering atomic.Bool
 	pacer     emitter.Pacer // may be nil
+	// buckets is nil for files on a disk.
+	buckets *buckettree.Tree
 	// aligned is emitter.Env.Aligned. All files that have records are then open, and each may read one block ahead.
 	aligned bool
 	idle    time.Duration // emitter.Env.Idle
@@ -63,6 +66,7 @@ type Emitter struct {
 	stale     staleRows
 	pinned    map[*partition]*os.File // see pin
 	unbegun   map[string]time.Time    // by log without a generation: the time of the newest rotated file seen nearby
+	frozen    map[string]bool         // by name: whether a finite source reads an object; see freezeObjects
 
 	mu       sync.Mutex
 	work     sync.Cond // on mu: a worker may find something to do
@@ -80,6 +84,9 @@ type Emitter struct {
 	oldDirs  map[string][]string // by log: the other directories that have its rotated files
 	grown    []*partition        // those that notifications have woken since the last call of rest
 	doubts   []doubt             // see findDoubts
+
+	pollsSinceListing int       // see skipsListing
+	progressAt        time.Time // when the emitter was opened, or a worker last returned from a read
 
 	// unread has the notes of this run and of earlier ones: by file, the result of partition.lastUnread.
 	unread        map[batch.Partition]int64
@@ -188,7 +195,12 @@ func (e *Emitter) list(added []*partition) {
 	e.linkSequences()
 	slices.SortFunc(added, func(a, b *partition) int { return a.turn - b.turn })
 	for _, f := range added {
-		e.wake(f)
+		if f.isReadObject {
+			f.ended = true
+			f.settleFoundEnd()
+		} else {
+			e.wake(f)
+		}
 	}
 }
 
@@ -243,6 +255,7 @@ func (e *Emitter) goBack(f *partition, n int64) {
 	e.release(f)
 	f.cut = e.source.newCutter(f.path, f.form)
 	f.blocks = nil
+	f.isReadObject = false
 	f.next = 0
 	f.from = n
 	f.failed = nil
@@ -341,6 +354,8 @@ func (e *Emitter) Status() []emitter.Status {
 	st := make([]emitter.Status, len(e.order))
 	for i, f := range e.order {
 		st[i] = f.status()
+		isFinished := e.source.isFinite && f.exhausted() && f.acked >= f.next
+		st[i].Dormant = st[i].Dormant || isFinished
 		if st[i].AtEnd && e.listErr != nil {
 			st[i].AtEnd = false
 			st[i].Err = e.listErr
@@ -379,6 +394,9 @@ func (e *Emitter) ends(ctx context.Context, last ending) (map[batch.Partition]in
 
 	ends := make(map[batch.Partition]int64, len(order))
 	for _, f := range order {
+		if err := e.awaitWorkers(ctx, f); err != nil {
+			return nil, err
+		}
 		e.mu.Lock()
 		was := *f
 		e.mu.Unlock()
@@ -422,7 +440,7 @@ func (e *Emitter) end(ctx context.Context, f *partition, last ending) (int64, er
 		return f.next + 1, nil
 	}
 	if f.ended {
-		info, err := os.Stat(f.path)
+		info, err := e.source.tree.Stat(f.path)
 		deleted := errors.Is(err, os.ErrNotExist) && !e.rotates()
 		if unchanged(info, f.info) || deleted || f.gone && e.rotates() {
 			return f.next, nil
@@ -452,7 +470,9 @@ func (e *Emitter) count(ctx context.Context, f *partition, last ending) (int64, 
 
 // countRecords returns the number of records before the first error, which is io.EOF at the end of the file.
 func (e *Emitter) countRecords(ctx context.Context, f *partition, last ending, unhashed bool) (n int64, err error) {
-	c := e.source.newCutter(f.path, f.form)
+	counting := *e.source
+	counting.content.Declared = []string{} // no column is needed
+	c := counting.newCutter(f.path, f.form)
 	defer e.closeCutter(c)
 	c.counts, c.unhashed = true, unhashed
 	if unhashed && f.form != nil && f.resumed != nil && f.resumed.form.dialect == c.form.dialect {
@@ -486,7 +506,7 @@ func (e *Emitter) Close(ctx context.Context) error {
 	defer e.looking.Unlock()
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	errs := []error{saveErr, e.cursors.close()}
+	errs := []error{saveErr, e.cursors.close(), e.closeBuckets()}
 	for _, f := range e.pinned { // order: as below
 		errs = append(errs, f.Close())
 	}

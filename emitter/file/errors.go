@@ -29,6 +29,13 @@ type changed struct {
 	revised bool        // the file was read with an earlier revision of its Container
 }
 
+// replaced reports that an object has another version than the one that was read.
+type replaced struct{ was, now string }
+
+func (r *replaced) Error() string {
+	return fmt.Sprintf("the object has been replaced since it was read: its version was %s, and is now %s", r.was, r.now)
+}
+
 // misreadAdvice is added to the remedy for a changed file that an earlier release has read. That release may have
 // fingerprinted records that it decoded wrongly, which looks the same as a change to the file.
 var misreadAdvice = phrase.Of("if it is an unchanged Parquet file with LZ4 compression, the earlier release misread it "+
@@ -105,6 +112,13 @@ func (l location) located(op string, p batch.Partition, record int64, err error)
 func (l location) classify(op string, p batch.Partition, record int64, err error) *batch.Error {
 	permanent := func(code batch.Code, err error, advice string) *batch.Error {
 		return batch.NewError(batch.Permanent, code, op, err, advice)
+	}
+	if _, ok := errors.AsType[*replaced](err); ok {
+		advice := phrase.Of("if it now holds only new records, read it from its start %s", remedy.RereadTopic(p).By())
+		if record > 0 {
+			advice = phrase.Of("%s; if it has the same records as before, keep the position %s", advice, remedy.Reset(p, record).By())
+		}
+		return phrase.NewError(batch.Permanent, batch.CodeFileChanged, op, err, remedy.OrStartOver(advice))
 	}
 	if ch, ok := errors.AsType[*changed](err); ok {
 		advice := phrase.Of("put the file back as it was (it may have grown at its end); if it now holds only new records, "+

@@ -33,9 +33,16 @@
 //
 // A file may be deleted once it has been read. The store keeps its position on disk, so it does not count twice if it
 // returns.
+//
+// # Buckets
+//
+// The paths may be the URLs of a bucket, as in s3://shop/orders/*.jsonl?region=eu-west-1. Import the driver, such as
+// connect/blob/s3. An object is complete when it appears, and stops the pipeline if it is replaced after it has been read.
+// Its partition is named BUCKET/KEY. New objects are found by listing, every 5 seconds or at one request a second.
 package file
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -44,7 +51,9 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/tridentd/tridentd/bucket"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/filetree"
 	"github.com/tridentd/tridentd/internal/change/plantext"
 )
 
@@ -60,6 +69,7 @@ type Source struct {
 	onArrival bool
 	rotation  rotation
 
+	isFinite         bool
 	ignoresLog       bool
 	ignoresLostLines bool
 	tuning
@@ -76,7 +86,7 @@ const (
 
 // tuning holds the sizes that tests make smaller.
 type tuning struct {
-	poll    time.Duration // between two checks of files and patterns
+	poll    time.Duration // between two checks of files and patterns, and for each request of a bucket's listing
 	notify  bool          // use the operating system's notifications between polls
 	block   int           // bytes read at once
 	record  int           // bytes of the largest record
@@ -154,6 +164,16 @@ func (s Source) Rotate(follow bool) Source {
 	return s
 }
 
+// Follow returns a source that reads only the objects which exist at the first start, if follow is false. It then holds
+// back no watermark once it has read them. That needs paths in a bucket. By default, new files are read as they appear.
+func (s Source) Follow(follow bool) Source {
+	s.isFinite = !follow
+	return s
+}
+
+// IsFinite implements emitter.Finite.
+func (s Source) IsFinite() bool { return s.isFinite }
+
 // IgnoreLostLines returns a source that continues with a warning if a file disappears while its last line has no end, if
 // a start finds that a partly read file is gone, or if the old file of a rotated log cannot be found. By default that stops
 // the pipeline.
@@ -197,13 +217,26 @@ func (s Source) Expect(c emitter.Content) emitter.Source {
 }
 
 // Describe names the files. It omits the other settings, because the ledger records how each range was read.
-func (s Source) Describe() string { return plantext.Input{Before: "files ", Items: s.globs}.String() }
+func (s Source) Describe() string {
+	return plantext.Input{Before: "files ", Items: s.Inputs()}.String()
+}
 
-// Inputs lists the files.
-func (s Source) Inputs() []string { return slices.Clone(s.globs) }
+// Inputs lists the files. It omits the parameters of URLs, which may be secret.
+func (s Source) Inputs() []string {
+	inputs := slices.Clone(s.globs)
+	for i, glob := range inputs {
+		if bucket.IsURL(glob) {
+			inputs[i] = bucket.Redacted(glob)
+		}
+	}
+	return inputs
+}
 
-// Validate returns a *SettingError for the first invalid setting of the format or the columns.
+// Validate returns a *SettingError for the first invalid setting, or a *batch.Error for an invalid URL.
 func (s Source) Validate() error {
+	if _, err := s.selectObjects(); err != nil {
+		return err
+	}
 	seen := map[string]bool{}
 	for _, name := range s.columns {
 		if seen[name] && name != "" {
@@ -219,13 +252,22 @@ func (s Source) Open(id string, framing emitter.Framing, env emitter.Env) (emitt
 	if len(s.globs) == 0 {
 		return nil, configuration(fmt.Errorf("source %s names no file", id), "give at least one path")
 	}
+	err := s.Validate()
+	if _, isSetting := errors.AsType[*SettingError](err); isSetting {
+		return nil, configuration(fmt.Errorf("source %s: %w", id, err), "correct the setting")
+	}
+	if err != nil {
+		return nil, err
+	}
+	objects, _ := s.selectObjects() // Validate has checked it
+	if objects != nil {
+		s = s.ofObjects(objects)
+		env.Dir = ""
+	}
 	for _, g := range s.globs {
 		if err := checkPattern(g); err != nil {
 			return nil, err
 		}
-	}
-	if err := s.Validate(); err != nil {
-		return nil, configuration(fmt.Errorf("source %s: %w", id, err), "correct the setting")
 	}
 	if env.Logger == nil {
 		env.Logger = hclog.NewNullLogger()
@@ -233,7 +275,11 @@ func (s Source) Open(id string, framing emitter.Framing, env emitter.Env) (emitt
 	if env.Buffer > 0 { // each open file needs room for a few blocks
 		s.ahead = min(s.ahead, max(env.Buffer, int64(2*s.files*s.block)))
 	}
-	return newEmitter(id, s.reading(framing), env), nil
+	e := newEmitter(id, s.reading(framing), env)
+	if objects != nil {
+		e.mount(objects)
+	}
+	return e, nil
 }
 
 // reading is a source together with the framing of its records. It is immutable.
@@ -243,11 +289,13 @@ type reading struct {
 	sniff bool // compression is recognized by content
 	guess bool // no pipeline names the columns yet, so title rows are recognized by shape
 
-	shared *sharedMemory
+	tree     filetree.Tree
+	inBucket bool
+	shared   *sharedMemory
 }
 
 func (s Source) reading(framing emitter.Framing) *reading {
-	r := &reading{Source: s, csv: framing == emitter.CSV && s.container == nil, shared: new(sharedMemory)}
+	r := &reading{Source: s, csv: framing == emitter.CSV && s.container == nil, tree: filetree.Disk, shared: new(sharedMemory)}
 	r.sniff = r.detects() || s.rotation == followRotation
 	return r
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/filetree"
 )
 
 func TestALinkedFileIsReadOnce(t *testing.T) {
@@ -84,7 +85,7 @@ func TestALinkThatMovesDuringAListingIsSkipped(t *testing.T) {
 		t.Fatal(err)
 	}
 	files, err := open(t, dir, emitter.Lines, "*").listWithoutLinks(func() ([]found, error) {
-		files, err := expand(dir, []string{"*"}, nil)
+		files, err := expand(filetree.Disk, dir, []string{"*"}, nil)
 		put(t, filepath.Join(dir, "tuesday"), "1\n")
 		return files, errors.Join(err, os.Remove(link), os.Symlink("tuesday", link))
 	})
@@ -170,7 +171,7 @@ func TestAFileThatIsPublishedDuringAListingHasItsFinalName(t *testing.T) {
 	dir := tree(t, "draft")
 	hardLink(t, dir, "draft", "final")
 	files, err := open(t, dir, emitter.Lines, "*").listWithoutLinks(func() ([]found, error) {
-		files, err := expand(dir, []string{"*"}, nil)
+		files, err := expand(filetree.Disk, dir, []string{"*"}, nil)
 		return files, errors.Join(err, os.RemoveAll(filepath.Join(dir, "draft")))
 	})
 	if err != nil || len(files) != 1 || files[0].name != "final" {

@@ -81,7 +81,7 @@ func (e *Emitter) hasLostLines(p batch.Position) bool {
 	if !hasUnread || e.isSuperseded(p.Partition) {
 		return false
 	}
-	_, err := os.Stat(resolve(e.dir, p.Topic)) // if a log exists, refuseMissing has judged its generations
+	_, err := e.source.tree.Stat(resolve(e.dir, p.Topic)) // if a log exists, refuseMissing has judged its generations
 	return errors.Is(err, os.ErrNotExist)
 }
 

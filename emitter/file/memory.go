@@ -2,7 +2,7 @@ package file
 
 import (
 	"errors"
-	"os"
+	"io"
 	"sync"
 	"sync/atomic"
 )
@@ -63,11 +63,18 @@ func (m *sharedMemory) run(c *containerReader, work func()) {
 
 // meteredFile is what a Container reads. Package container reports its memory to the method Reserve.
 type meteredFile struct {
-	*os.File
+	io.ReaderAt
 	memory *sharedMemory
 	used   int64
 	denied bool // Reserve has failed
+
+	isObject bool
+	declared []string // emitter.Content.Declared
 }
+
+// Remote reports whether the file is in a bucket, where each read is a request. The reader then needs only the declared
+// columns, or all columns if declared is nil.
+func (f *meteredFile) Remote() (declared []string, isRemote bool) { return f.declared, f.isObject }
 
 var errCrowded = errors.New("the other files of the source hold too much memory")
 

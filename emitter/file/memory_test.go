@@ -3,6 +3,7 @@ package file
 import (
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -33,7 +34,7 @@ func (h *hungry) open(r io.ReaderAt, _ int64) ([]string, func() ([]byte, error),
 			}
 		}
 		n++
-		return fmt.Appendf(nil, "%s %04d", filepath.Base(f.Name()), n), nil
+		return fmt.Appendf(nil, "%s %04d", filepath.Base(f.ReaderAt.(*os.File).Name()), n), nil
 	}, nil
 }
 

@@ -43,7 +43,7 @@ func newNotifier(e *Emitter) *notifier {
 		enabled: e.source.notify && fswatch.Available(),
 	}
 	for _, glob := range e.source.globs {
-		if isDataDirectory(e.dir, glob) {
+		if isDataDirectory(e.source.tree, e.dir, glob) {
 			glob = filepath.Join(glob, "*", "*", "*") // such as day, hour and file; what is deeper waits for a poll
 		}
 		n.patterns = append(n.patterns, ancestry(patternOf(e.dir, glob)))

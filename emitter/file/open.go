@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"time"
 
 	"github.com/tridentd/tridentd/batch"
 )
@@ -25,6 +26,7 @@ func (e *Emitter) Open(ctx context.Context, saved []batch.Position, first bool) 
 		return nil, err
 	}
 	e.readColumnsAtStart()
+	e.progressAt = time.Now()
 	var resumed []*partition
 	for _, p := range saved {
 		f := e.parts[p.Partition]
@@ -65,6 +67,10 @@ func (e *Emitter) find(ctx context.Context, saved []batch.Position, first bool) 
 			return err
 		}
 	}
+	e.replaying = len(saved) == 0 && !first
+	if err := e.relist(ctx); err != nil {
+		return err
+	}
 	e.findOwnOutput(ctx)
 	files, err := e.expand()
 	if err != nil {
@@ -77,7 +83,7 @@ func (e *Emitter) find(ctx context.Context, saved []batch.Position, first bool) 
 	}
 	for _, file := range files {
 		// A log does not exist for a moment while it is rotated.
-		if err := check(file.path); err != nil && (first || !e.rotates() || !displaced(err)) {
+		if err := check(e.source.tree, file.path); err != nil && (first || !e.rotates() || !displaced(err)) {
 			return file.located("open", e.partitionOf(file.name), batch.NoOffset, err)
 		}
 	}
@@ -87,8 +93,7 @@ func (e *Emitter) find(ctx context.Context, saved []batch.Position, first bool) 
 		added := e.bind(files)
 		err = cmp.Or(e.refuseRotated(ctx, e.fresh), e.refuseMisordered(added))
 	}
-	err = cmp.Or(refusal, err)
-	e.replaying = len(saved) == 0 && !first
+	err = cmp.Or(e.probeErr(), refusal, err)
 	if err != nil && e.replaying && batch.KindOf(err) == batch.Permanent {
 		e.refused, e.fresh = err, nil
 		return nil
@@ -97,14 +102,24 @@ func (e *Emitter) find(ctx context.Context, saved []batch.Position, first bool) 
 }
 
 func (e *Emitter) expand() ([]found, error) {
-	return e.listWithoutLinks(func() ([]found, error) {
-		files, err := expand(e.dir, e.source.globs, func(string) bool { return true })
-		if err == nil {
-			err = e.recallNamed(e.ctx, files)
-		}
-		files = slices.DeleteFunc(files, func(file found) bool { return file.skipped && !e.begun[file.name] })
-		return e.withoutOwnOutput(files), err
-	})
+	if !e.source.inBucket {
+		return e.listWithoutLinks(e.listFiles)
+	}
+	files, err := e.listFiles()
+	if err := cmp.Or(e.probeErr(), err); err != nil {
+		return nil, err
+	}
+	return e.withoutLaterObjects(files)
+}
+
+// listFiles returns the files that the source's paths cover, and that it does not skip.
+func (e *Emitter) listFiles() ([]found, error) {
+	files, err := expand(e.source.tree, e.dir, e.source.globs, func(string) bool { return true })
+	if err == nil {
+		err = e.recallNamed(e.ctx, files)
+	}
+	files = slices.DeleteFunc(files, func(file found) bool { return file.skipped && !e.begun[file.name] })
+	return e.withoutOwnOutput(files), err
 }
 
 // bind assigns each file to the partition with its name. If the files are sorted, it returns the ranks of the new ones.
@@ -158,6 +173,7 @@ func (e *Emitter) offerAgain(f *partition) {
 		id := *f.form
 		id.at = f.mark
 		id.job = f.job
+		id.isEnd = f.isReadObject
 		at.Identity = id.String()
 	}
 	e.fresh = append(e.fresh, at)
@@ -175,10 +191,11 @@ func (e *Emitter) restore(p batch.Position) error {
 		return at.located("open", p.Partition, p.Next, configuration(err, "reset the position of this file"))
 	}
 	var form *identity
-	if latest.at.bytes > 0 || latest.head.bytes > 0 || p.Next > 0 && p.Identity != "" {
+	if latest.at.bytes > 0 || latest.head.bytes > 0 || latest.version != "" || p.Next > 0 && p.Identity != "" {
 		form = e.source.upgrade(latest)
 		form.job = jobFacts{} // they do not affect how the file is read
 		form.more = false
+		form.isEnd = false
 	}
 	f := e.newPartition(p.Partition, at, form)
 	f.acked = p.Next
@@ -186,6 +203,7 @@ func (e *Emitter) restore(p batch.Position) error {
 	f.from = p.Next
 	f.gone = true
 	f.job = latest.job
+	f.isReadObject = saved.isEnd
 	f.unfinishedAtStart = saved.more || e.hasNoteFrom(p)
 	if p.Next > 0 {
 		f.mark = saved.at
@@ -208,6 +226,9 @@ func (r *reading) upgrade(id identity) *identity {
 
 // resume puts the cutter of a restored partition at its position. No worker has the partition yet.
 func (e *Emitter) resume(ctx context.Context, f *partition) error {
+	if isRead, err := e.resumeObject(f); isRead || err != nil {
+		return err
+	}
 	e.applySettings(ctx, f)
 	f.cut = e.source.newCutter(f.path, f.form)
 	if f.mark.bytes == 0 { // the position is known by its offset alone

@@ -2,7 +2,6 @@ package file
 
 import (
 	"cmp"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -66,7 +65,7 @@ func (e *Emitter) newRank(file found) *rank {
 }
 
 func (e *Emitter) exists(name string) bool {
-	_, err := os.Stat(resolve(e.dir, name))
+	_, err := e.source.tree.Stat(resolve(e.dir, name))
 	return err == nil
 }
 

@@ -30,7 +30,7 @@ func (e *Emitter) findOwnOutput(ctx context.Context) {
 
 func (e *Emitter) asksFor(f ownoutput.Files) bool {
 	return slices.ContainsFunc(e.source.globs, func(glob string) bool {
-		return strings.HasPrefix(filepath.Base(glob), f.Prefix+"-") && !isDataDirectory(e.dir, glob)
+		return strings.HasPrefix(filepath.Base(glob), f.Prefix+"-") && !isDataDirectory(e.source.tree, e.dir, glob)
 	})
 }
 
@@ -40,7 +40,7 @@ func (e *Emitter) formerOutput(own ownoutput.Set) []ownoutput.Files {
 	if own.Pipeline == "" || len(e.begun) == 0 {
 		return nil
 	}
-	files, _ := expand(e.dir, e.source.globs, func(name string) bool { return e.begun[name] }) // the next listing reports it
+	files, _ := expand(e.source.tree, e.dir, e.source.globs, func(name string) bool { return e.begun[name] }) // the next listing reports it
 	var paths []string
 	for _, f := range files {
 		paths = append(paths, f.path)

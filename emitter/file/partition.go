@@ -71,6 +71,9 @@ type partition struct {
 	reported bool        // a warning has said that the generation cannot be found
 	found    os.FileInfo // of the file in which the poller found the content of a rotated log
 
+	// isReadObject says that an earlier run has read the object to its end.
+	isReadObject bool
+
 	// unfinishedAtStart says that bytes were known to follow the position at which this run began.
 	unfinishedAtStart bool
 
@@ -168,6 +171,7 @@ func (f *partition) plan(from int64, limit emitter.Limit) (batch.Range, bool) {
 	id := last.identity(n)
 	id.job = f.job
 	id.more = f.hasRecordFrom(n)
+	id.isEnd = id.version != "" && f.ended && n == f.next
 	return batch.Range{Partition: f.id, Start: from, End: n, Identity: id.String(), LeaderEpoch: batch.NoEpoch}, true
 }
 

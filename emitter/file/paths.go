@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/filetree"
 	"github.com/tridentd/tridentd/internal/base/names"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 	"github.com/tridentd/tridentd/internal/format/hive"
@@ -50,11 +51,11 @@ func checkPattern(g string) error {
 
 // expand returns the files that the globs currently match, in partition order. A file that would be skipped is included
 // if keep returns true for its name. keep may be nil.
-func expand(dir string, globs []string, keep func(name string) bool) ([]found, error) {
+func expand(tree filetree.Tree, dir string, globs []string, keep func(name string) bool) ([]found, error) {
 	var all []found
 	seen := map[string]bool{} // by path: a file that two globs name is one partition
 	for i, g := range globs {
-		files, err := filesOf(dir, g)
+		files, err := filesOf(tree, dir, g)
 		if err != nil {
 			return nil, err
 		}
@@ -72,25 +73,25 @@ func expand(dir string, globs []string, keep func(name string) bool) ([]found, e
 }
 
 // filesOf returns the files of one of a source's paths, which is a directory, a file or a pattern.
-func filesOf(dir, glob string) ([]found, error) {
+func filesOf(tree filetree.Tree, dir, glob string) ([]found, error) {
 	path := resolve(dir, glob)
-	if isDataDirectory(dir, glob) {
-		paths, err := hive.Files(path)
+	if isDataDirectory(tree, dir, glob) {
+		paths, err := hive.Files(tree, path)
 		if err != nil {
 			return nil, listingError(err)
 		}
-		return regularFiles(dir, glob, paths)
+		return regularFiles(tree, dir, glob, paths)
 	}
-	if _, err := os.Lstat(path); err == nil || !strings.ContainsAny(glob, meta) {
-		info, _ := os.Stat(path) // check reports the error
+	if _, err := tree.Lstat(path); err == nil || !strings.ContainsAny(glob, meta) {
+		info, _ := tree.Stat(path) // check reports the error
 		return []found{{location: location{filepath.ToSlash(filepath.Clean(glob)), path}, named: true, info: info}}, nil
 	}
-	paths, err := filepath.Glob(patternOf(dir, glob))
+	paths, err := tree.Glob(patternOf(dir, glob))
 	if err != nil {
 		return nil, configuration(err, "correct the pattern")
 	}
 	paths = slices.DeleteFunc(paths, func(path string) bool { return hidden(path) && !hidden(glob) })
-	files, err := regularFiles(dir, glob, paths)
+	files, err := regularFiles(tree, dir, glob, paths)
 	for i := range files {
 		files[i].skipped = files[i].skipped || hive.Skips(glob, files[i].path)
 	}
@@ -99,12 +100,12 @@ func filesOf(dir, glob string) ([]found, error) {
 
 // isDataDirectory reports whether a path names a directory other than the pipeline's own, which also holds the
 // pipeline's file and its store.
-func isDataDirectory(dir, glob string) bool {
-	info, err := os.Stat(resolve(dir, glob))
+func isDataDirectory(tree filetree.Tree, dir, glob string) bool {
+	info, err := tree.Stat(resolve(dir, glob))
 	if err != nil || !info.IsDir() {
 		return false
 	}
-	own, err := os.Stat(resolve(dir, "."))
+	own, err := tree.Stat(resolve(dir, "."))
 	return err != nil || !os.SameFile(info, own)
 }
 
@@ -114,17 +115,20 @@ func listingError(err error) error {
 		return configuration(err, "export the table to plain files; if rows are only ever appended and its files are "+
 			"never compacted, name them with a pattern")
 	}
+	if _, isClassified := errors.AsType[*batch.Error](err); isClassified {
+		return err
+	}
 	return location{}.classify("open", batch.Partition{}, batch.NoOffset, err)
 }
 
 // regularFiles describes the regular files among the paths that were found for a glob.
-func regularFiles(dir, glob string, paths []string) (files []found, _ error) {
-	uncommitted, err := hive.Uncommitted(paths)
+func regularFiles(tree filetree.Tree, dir, glob string, paths []string) (files []found, _ error) {
+	uncommitted, err := hive.Uncommitted(tree, paths)
 	if err != nil {
 		return nil, listingError(err)
 	}
 	for _, path := range paths {
-		info, err := os.Stat(path)
+		info, err := tree.Stat(path)
 		if err != nil || !info.Mode().IsRegular() {
 			continue
 		}
@@ -176,15 +180,15 @@ func quote(dir string) string {
 }
 
 // check reports why a file cannot be opened.
-func check(path string) error {
-	info, err := os.Stat(path)
+func check(tree filetree.Tree, path string) error {
+	info, err := tree.Stat(path)
 	if err != nil {
 		return err
 	}
 	if !info.Mode().IsRegular() {
 		return &irregular{path: path, mode: info.Mode()}
 	}
-	f, err := os.Open(path)
+	f, err := tree.Open(path)
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/filetree"
 )
 
 // tree returns a directory with the named files. Each has its name as its only line.
@@ -44,7 +45,7 @@ func TestHiddenNamesAndMarkers(t *testing.T) {
 		"t/_temporary":   "t/_temporary/0/a t/_temporary/a",
 		"t/_SUCCESS":     "t/_SUCCESS",
 	} {
-		files, err := expand(dir, []string{glob}, nil)
+		files, err := expand(filetree.Disk, dir, []string{glob}, nil)
 		var names []string
 		for _, f := range files {
 			names = append(names, f.name)
@@ -53,7 +54,7 @@ func TestHiddenNamesAndMarkers(t *testing.T) {
 			t.Errorf("%s: %s, %v; want %s", glob, got, err, want)
 		}
 	}
-	_, err := expand(dir, []string{"delta"}, nil)
+	_, err := expand(filetree.Disk, dir, []string{"delta"}, nil)
 	wantError(t, err, batch.CodeConfiguration, "Delta Lake")
 }
 
@@ -109,7 +110,7 @@ func TestOnlyCommittedFilesOfAStreamingSinkAreRead(t *testing.T) {
 	log := filepath.Join(dir, "lake/t/_spark_metadata")
 	appendFile(t, filepath.Join(log, "9.compact"), "v1\n"+`{"path":"file:///moved/d=1/a","action":"add"}`)
 	appendFile(t, filepath.Join(log, "10"), "v1\n"+`{"path":"file:///moved/d=2/b","action":"add"}`)
-	files, err := expand(dir, []string{"lake"}, nil)
+	files, err := expand(filetree.Disk, dir, []string{"lake"}, nil)
 	var names []string
 	for _, f := range files {
 		names = append(names, f.name)
@@ -118,12 +119,12 @@ func TestOnlyCommittedFilesOfAStreamingSinkAreRead(t *testing.T) {
 		t.Errorf("the files are %s, %v", got, err)
 	}
 	for glob, want := range map[string]string{"lake/t": "", "lake/*": "", "lake/t/*/*": log, "lake/t/d=1/": log} {
-		if got := ignoredLog(dir, glob); got != want {
+		if got := ignoredLog(filetree.Disk, dir, glob); got != want {
 			t.Errorf("%s ignores the log %q, want %q", glob, got, want)
 		}
 	}
 	appendFile(t, filepath.Join(log, "11"), "v2")
-	_, err = expand(dir, []string{"lake"}, nil)
+	_, err = expand(filetree.Disk, dir, []string{"lake"}, nil)
 	wantError(t, err, batch.CodeConfiguration, "does not begin with v1")
 }
 
@@ -133,7 +134,7 @@ func TestOnlyCommittedFilesOfJobsAreRead(t *testing.T) {
 	want := func(want string) {
 		t.Helper()
 		for _, glob := range []string{"t", "t/p*"} {
-			files, err := expand(dir, []string{glob}, nil)
+			files, err := expand(filetree.Disk, dir, []string{glob}, nil)
 			var names []string
 			for _, f := range files {
 				names = append(names, strings.TrimPrefix(f.name, "t/p-tid-"))
@@ -148,20 +149,20 @@ func TestOnlyCommittedFilesOfJobsAreRead(t *testing.T) {
 	appendFile(t, filepath.Join(dir, "t/_committed_2"), `"removed":["p-tid-1-replaced"]}`)
 	want("1-vacuumed 2-a")
 	appendFile(t, filepath.Join(dir, "t/_committed_3"), "v2")
-	_, err := expand(dir, []string{"t"}, nil)
+	_, err := expand(filetree.Disk, dir, []string{"t"}, nil)
 	wantError(t, err, batch.CodeConfiguration, "_committed_3")
 }
 
 func TestIcebergTablesAreDetected(t *testing.T) {
 	dir := tree(t, "t/metadata/00001-ab.metadata.json", "t/data/d=1/a", "plain/metadata/a.json", "plain/data/a")
-	_, err := expand(dir, []string{"t"}, nil)
+	_, err := expand(filetree.Disk, dir, []string{"t"}, nil)
 	wantError(t, err, batch.CodeConfiguration, "Iceberg")
 	for glob, want := range map[string]bool{"t/data": true, "t/data/*/*": true, "t/*/*/*": true, "plain/data/*": false} {
-		if got := ignoredLog(dir, glob); (got != "") != want {
+		if got := ignoredLog(filetree.Disk, dir, glob); (got != "") != want {
 			t.Errorf("%s ignores the log %q", glob, got)
 		}
 	}
-	if files, err := expand(dir, []string{"plain"}, nil); err != nil || len(files) != 2 {
+	if files, err := expand(filetree.Disk, dir, []string{"plain"}, nil); err != nil || len(files) != 2 {
 		t.Errorf("an ordinary directory has %v, %v", files, err)
 	}
 }

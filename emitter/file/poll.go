@@ -24,7 +24,9 @@ func (e *Emitter) poll() {
 	for {
 		select {
 		case <-tick.C:
-			n.watch(e.pollOnce())
+			if !e.skipsListing() {
+				n.watch(e.pollOnce())
+			}
 		case <-n.changed():
 			n.schedule.notified = true
 		case <-n.timer.C:
@@ -95,7 +97,12 @@ func (e *Emitter) look(when occasion) (files []found, settled bool, err error) {
 	e.looking.Lock()
 	defer e.looking.Unlock()
 	e.dropArchived()
-	files, err = e.expand()
+	if when == whileRunning || !e.source.isFinite {
+		err = e.relist(e.ctx)
+	}
+	if err == nil {
+		files, err = e.expand()
+	}
 	e.mu.Lock()
 	e.listErr = err
 	e.mu.Unlock()
@@ -103,7 +110,7 @@ func (e *Emitter) look(when occasion) (files []found, settled bool, err error) {
 		return files, false, err
 	}
 	e.warnOfSkipped(files)
-	if err := e.refuseOverwritten(e.ctx, files); err != nil {
+	if err := cmp.Or(e.refuseOverwritten(e.ctx, files), e.probeErr()); err != nil {
 		return files, false, err
 	}
 	if e.rotates() {
@@ -173,7 +180,7 @@ func (e *Emitter) unseenFiles(listed map[string]os.FileInfo) map[*partition]erro
 	e.mu.Unlock()
 	unseen := map[*partition]error{}
 	for f, path := range missing { // order: the files are independent
-		if _, err := os.Stat(path); err != nil && !errors.Is(err, os.ErrNotExist) {
+		if _, err := e.source.tree.Stat(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 			unseen[f] = batch.NewError(batch.Transient, batch.CodeUnavailable, "read", err, "").At(f.id, batch.NoOffset)
 		}
 	}
@@ -248,18 +255,20 @@ func (e *Emitter) discover(files []found, when occasion) error {
 	ranks := e.sortFound(files)
 	var starts []batch.Position
 	var added []*rank
-	var columns [][]string
+	var paths []string
 	isBlocked := false // an earlier file is still being written
 	for _, file := range files {
 		e.mu.Lock()
 		f := e.parts[e.partitionOf(file.name)]
 		e.mu.Unlock()
 		var waits bool
-		if when == whenNotified {
+		switch {
+		case e.source.inBucket: // an object appears when it is complete
+		case when == whenNotified:
 			waits = f != nil || temporary(file.path) || e.source.mayBeWrittenWhole(file.path)
-		} else if !unchanged(file.info, seen[file.path]) && e.source.writtenWhole(file.path) {
+		case !unchanged(file.info, seen[file.path]) && e.source.writtenWhole(file.path):
 			e.seen[file.path], waits = file.info, true
-		} else if isBlocked {
+		case isBlocked:
 			e.seen[file.path] = file.info // so that it need not be found unchanged again
 		}
 		isBlocked = isBlocked || waits && (e.source.ordered || e.inOrder)
@@ -269,7 +278,7 @@ func (e *Emitter) discover(files []found, when occasion) error {
 		if f == nil {
 			starts = append(starts, batch.Position{Partition: e.partitionOf(file.name)})
 			added = append(added, ranks[file.name])
-			columns = append(columns, e.readColumns(file.path))
+			paths = append(paths, file.path)
 		} else if err := e.revive(e.ctx, f); err != nil {
 			return err
 		}
@@ -277,6 +286,7 @@ func (e *Emitter) discover(files []found, when occasion) error {
 	if err := e.refuseRotated(e.ctx, starts); err != nil || len(starts) == 0 {
 		return err
 	}
+	columns := e.readColumns(paths)
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if err := e.refuseMisordered(added); err != nil {
@@ -340,6 +350,7 @@ func (e *Emitter) revive(ctx context.Context, f *partition) error {
 	f.next = resumed.next
 	f.info = resumed.info
 	f.gone = false
+	f.complete = resumed.complete
 	f.resumed = resumed.resumed
 	if e.archive != nil {
 		e.offerAgain(f)

@@ -49,6 +49,7 @@ func (c *cutter) take(end ending, full bool) (*block, error) {
 	b.raw = data[:at:at]
 	b.fields = c.header
 	b.form = c.form
+	b.isProjected = c.inBucket && c.container != nil
 	if c.unhashed && c.pos >= c.form.head.bytes {
 		c.pass(b.raw, c.form.cr)
 	} else {

@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path"
 	"slices"
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/filetree"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/base/sorting"
 )
@@ -38,8 +38,8 @@ func (e *Emitter) refuseRotated(ctx context.Context, starts []batch.Position) er
 		if g.mark.bytes == 0 {
 			continue
 		}
-		info, err := os.Stat(g.path)
-		if err != nil || g.info != nil && (!os.SameFile(info, g.info) || info.Size() < g.info.Size()) {
+		info, err := e.source.tree.Stat(g.path)
+		if err != nil || g.info != nil && (!filetree.Same(info, g.info) || info.Size() < g.info.Size()) {
 			replaced = append(replaced, g)
 		}
 	}

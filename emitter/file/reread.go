@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"sync"
 
@@ -111,7 +110,7 @@ func (c *cursor) serves(r batch.Range, form *identity) bool {
 		return false
 	}
 	// If the file has changed, the cursor's decisions about the last line and open quotes may be out of date.
-	info, _ := os.Stat(c.path)
+	info, _ := c.cut.tree.Stat(c.path)
 	return unchanged(info, c.cut.info) || !c.cut.tail && !c.cut.complete && len(c.cut.form.quotes) == 0
 }
 
@@ -198,7 +197,7 @@ func (c *cursor) continues(form *identity) bool {
 
 // locateSkipped returns the file of a recorded range if the source's patterns now skip it, or the zero location.
 func (e *Emitter) locateSkipped(name string) location {
-	if path := resolve(e.dir, name); e.source.matches(name) && check(path) == nil {
+	if path := resolve(e.dir, name); e.source.matches(name) && check(e.source.tree, path) == nil {
 		return location{name, path}
 	}
 	return location{}
@@ -208,7 +207,7 @@ func (e *Emitter) locateSkipped(name string) location {
 func (e *Emitter) locateContent(ctx context.Context, p batch.Partition, id *identity) location {
 	g := &generation{id: p, decoding: id.decoding(), head: id.head, mark: id.at}
 	holdsIt := func(file found) bool { return e.source.holds(ctx, file.path, g) }
-	files, _ := expand(e.dir, e.source.globs, func(string) bool { return true }) // Open has checked the patterns
+	files, _ := expand(e.source.tree, e.dir, e.source.globs, func(string) bool { return true }) // Open has checked the patterns
 	files = e.withRotated(files)
 	if i := slices.IndexFunc(files, holdsIt); i >= 0 {
 		return files[i].location
@@ -237,6 +236,9 @@ func (c *cursor) read(ctx context.Context, form *identity, r batch.Range, end in
 			err = unreplayable(fmt.Errorf("[%d,%d) is to be read again, the file holds %d records", r.Start, r.End, c.cut.next),
 				phrase.Plain("put the file back as it was"))
 			return c.located("read", c.p, r.Start, err)
+		} else if _, isReplaced := errors.AsType[*replaced](err); isReplaced {
+			err = fmt.Errorf("[%d,%d) cannot be read again: %w", r.Start, r.End, err)
+			return c.located("read", c.p, r.Start, unreplayable(err, phrase.Plain("restore the object's earlier version")))
 		} else if err != nil {
 			return c.located("read", c.p, c.cut.next, err)
 		}

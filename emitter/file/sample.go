@@ -6,10 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/bucket"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/filetree"
 	"github.com/tridentd/tridentd/internal/format/csvscan"
 )
 
@@ -88,9 +91,13 @@ func (s Source) Sample(path string) (Sample, error) {
 	return s.reading(emitter.Lines).sample(location{path, path}, sampleRecords)
 }
 
-// Samples returns what detection finds in each file that the paths match now, relative to dir.
+// Samples returns what detection finds in each file that the paths match now, relative to dir. It does not contact a
+// bucket, and returns nothing for one.
 func (s Source) Samples(dir string, framing emitter.Framing) ([]Sample, error) {
-	files, err := expand(dir, s.globs, nil)
+	if slices.ContainsFunc(s.globs, bucket.IsURL) {
+		return nil, nil
+	}
+	files, err := expand(filetree.Disk, dir, s.globs, nil)
 	r := s.reading(framing)
 	samples := make([]Sample, len(files))
 	for i, file := range files {

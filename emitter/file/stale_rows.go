@@ -10,6 +10,7 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/filetree"
 	"github.com/tridentd/tridentd/internal/base/logging"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/format/hive"
@@ -65,7 +66,7 @@ func (e *Emitter) refuseOverwritten(ctx context.Context, files []found) error {
 	if counted, ok := e.noteMarkers(files); ok {
 		return e.overwritten(counted, "the rows of both may have been counted")
 	}
-	if file.path != "" && (hive.IsJobOutput(file.path) || e.wasMarked(hive.TableOf(file.path))) {
+	if file.path != "" && (hive.IsJobOutput(e.source.tree, file.path) || e.wasMarked(hive.TableOf(file.path))) {
 		return e.overwritten(file.location, "the rows of both would count")
 	}
 	return nil
@@ -86,7 +87,7 @@ func (e *Emitter) noteMarkers(files []found) (counted location, ok bool) {
 	for _, file := range files {
 		table := hive.TableOf(file.path)
 		if _, isKnown := e.stale.marked[table]; !isKnown {
-			e.stale.marked[table] = hive.HasSucceeded(table)
+			e.stale.marked[table] = hive.HasSucceeded(e.source.tree, table)
 		}
 		if e.stale.marked[table] {
 			marked = append(marked, file.location)
@@ -176,7 +177,7 @@ func (e *Emitter) refuseIgnoredLogs() error {
 		return nil
 	}
 	for _, glob := range e.source.globs {
-		if log := ignoredLog(e.dir, glob); log != "" {
+		if log := ignoredLog(e.source.tree, e.dir, glob); log != "" {
 			return misconfigured(
 				fmt.Errorf("the path %s bypasses the table's log %s, so replaced and uncommitted files would be read too", glob, log),
 				phrase.Of("for Spark's streaming sink, name the table's own directory; export other tables to plain files; "+
@@ -188,10 +189,10 @@ func (e *Emitter) refuseIgnoredLogs() error {
 
 // ignoredLog returns the path of a table's transaction log if glob selects files within that table, and so bypasses the
 // log. Otherwise it returns "".
-func ignoredLog(dir, glob string) string {
+func ignoredLog(tree filetree.Tree, dir, glob string) string {
 	selects := false
 	for glob = filepath.Clean(glob); glob != filepath.Dir(glob); glob = filepath.Dir(glob) {
-		if !strings.ContainsAny(glob, meta) && !hive.IsPart(resolve(dir, glob)) {
+		if !strings.ContainsAny(glob, meta) && !hive.IsPart(tree, resolve(dir, glob)) {
 			break
 		}
 		selects = true
@@ -199,5 +200,5 @@ func ignoredLog(dir, glob string) string {
 	if !selects {
 		return ""
 	}
-	return hive.LogOf(resolve(dir, glob))
+	return hive.LogOf(tree, resolve(dir, glob))
 }

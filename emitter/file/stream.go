@@ -19,6 +19,7 @@ import (
 	"github.com/pierrec/lz4/v4"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/filetree"
 )
 
 // headSize is the number of bytes by which compression and encoding are recognized.
@@ -27,14 +28,14 @@ const headSize = 16
 // stream is an open file, decompressed.
 type stream struct {
 	r      io.Reader
-	f      *os.File
+	f      filetree.File
 	info   os.FileInfo // as of opening
 	head   []byte      // the first bytes, decompressed
 	fields []string    // the header of a Container
 
 	compression string // "" for none
 	complete    bool   // the file is written as a whole, and does not grow line by line
-	seekable    bool   // r delivers the bytes of f
+	seekable    bool   // r delivers the bytes of f, which may change while it is open
 	zr          *zstd.Decoder
 	records     *containerReader
 	text        *growingText // set by decode
@@ -66,16 +67,16 @@ func (r *reading) openRevision(path string, revision int) (_ *stream, err error)
 			"use the source that read it, such as container.Paths, or reset the position of this file")
 	}
 	// Opening a pipe would block until it has a writer.
-	if info, err := os.Stat(path); err != nil {
+	if info, err := r.tree.Stat(path); err != nil {
 		return nil, err
 	} else if !info.Mode().IsRegular() {
 		return nil, &irregular{path: path, mode: info.Mode()}
 	}
-	f, err := os.Open(path)
+	f, err := r.tree.Open(path)
 	if err != nil {
 		return nil, err
 	}
-	s := &stream{r: f, f: f, seekable: true}
+	s := &stream{r: f, f: f, seekable: !r.inBucket, complete: r.inBucket}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, s.close())
@@ -85,7 +86,8 @@ func (r *reading) openRevision(path string, revision int) (_ *stream, err error)
 		return nil, err
 	}
 	if container != nil {
-		s.records, err = openContainer(container, f, s.info.Size(), r.shared)
+		file := meteredFile{ReaderAt: f, memory: r.shared, isObject: r.inBucket, declared: r.content.Declared}
+		s.records, err = openContainer(container, file, s.info.Size())
 		s.r = s.records
 		s.fields = s.records.header
 		s.seekable = false

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"os"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
@@ -29,6 +28,10 @@ func (s Source) Survey(ctx context.Context, id string, framing emitter.Framing, 
 			_ = e.restore(p) // a position with a corrupt identity can still be reset
 		}
 	}
+	if err := e.relist(ctx); err != nil {
+		return nil, err
+	}
+	e.replaying = true // a finite source without objects is not an error here
 	e.findOwnOutput(ctx)
 	if e.rotates() {
 		err = e.followAtStart(ctx, len(q.Saved) == 0)
@@ -58,7 +61,7 @@ func (s Source) Survey(ctx context.Context, id string, framing emitter.Framing, 
 		found.IsFile = true
 		found.Turn = f.turn
 		found.AnyOrder = s.onArrival
-		if info, err := os.Stat(f.path); err == nil && info.Size() > 0 {
+		if info, err := e.source.tree.Stat(f.path); err == nil && info.Size() > 0 {
 			found.Modified = info.ModTime()
 		}
 		all = append(all, found)
@@ -78,6 +81,9 @@ func (e *Emitter) HasRecordAfter(ctx context.Context, p batch.Position) bool {
 	if e.restore(p) != nil {
 		return true
 	}
+	if f := e.parts[p.Partition]; e.source.inBucket {
+		return !f.isReadObject
+	}
 	c := e.parts[p.Partition].cut
 	defer e.closeCutter(c)
 	for c.next <= p.Next {
@@ -93,23 +99,33 @@ func (e *Emitter) HasRecordAfter(ctx context.Context, p batch.Position) bool {
 }
 
 func (e *Emitter) survey(ctx context.Context, f *partition) emitter.Survey {
-	if err := check(f.path); err != nil {
+	if err := check(e.source.tree, f.path); err != nil {
 		return emitter.Unasked(f.id, f.located("survey", f.id, batch.NoOffset, err))
 	}
 	invalid := e.resume(ctx, f)
 	if batch.CodeOf(invalid) == batch.CodeFileChanged {
 		f.form = nil // the file has other content now
+		f.isReadObject = false
 	} else {
 		invalid = nil // count reports any other error
 	}
-	n, err := e.count(ctx, f, final)
-	if err != nil {
-		return emitter.Unasked(f.id, err)
+	n := f.acked
+	if !f.isReadObject {
+		var err error
+		if n, err = e.count(ctx, f, final); err != nil {
+			return emitter.Unasked(f.id, err)
+		}
+	}
+	if invalid != nil && e.source.inBucket { // a reset then stores the new version
+		f.form, _, _ = e.source.begin(ctx, f.path)
 	}
 	s := emitter.Survey{Partition: f.id, End: n, LogEnd: n, At: -1, Invalid: invalid}
 	if f.form != nil {
 		form := *f.form
 		form.at = fingerprint{}
+		if e.source.inBucket {
+			form.head = fingerprint{}
+		}
 		s.Numbering = form.String()
 	}
 	return s

@@ -13,7 +13,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/remedy"
 )
 
-// wake queues a file for reading. The caller holds e.mu, as for every method in this file except read.
+// wake queues a file for reading. The caller holds e.mu, as for each method of Emitter in this file except read.
 func (e *Emitter) wake(f *partition) {
 	f.ended, f.through = false, false
 	if !f.open && !f.queued {
@@ -50,18 +50,33 @@ func (e *Emitter) read() {
 		}
 		f.busy, c.path = true, f.path
 		e.mu.Unlock()
-		b, err := c.cut(e.ctx, end)
+		blocks, err := c.cutNext(e.ctx, end)
 		e.mu.Lock()
 		f.busy = false
-		switch {
-		case f.cut != c: // Plan went back meanwhile
+		e.progressAt = time.Now()
+		if f.cut != c { // Plan went back meanwhile
 			e.closeCutter(c)
-		case b != nil:
+			continue
+		}
+		for _, b := range blocks {
 			e.acceptBlock(f, b)
-		case context.Cause(e.ctx) == nil:
+		}
+		if err != nil && context.Cause(e.ctx) == nil {
 			e.stopped(f, err, end)
 		}
 	}
+}
+
+// cutNext returns the next blocks of a file. If it also returns an error, that follows the blocks.
+func (c *cutter) cutNext(ctx context.Context, end ending) ([]*block, error) {
+	if c.inBucket {
+		return c.cutObject(ctx)
+	}
+	b, err := c.cut(ctx, end)
+	if b == nil {
+		return nil, err
+	}
+	return []*block{b}, nil
 }
 
 // isFinal reports whether a file's last line is a record even without a line end. That is true once Ends has been
@@ -162,7 +177,7 @@ func (e *Emitter) acceptBlock(f *partition, b *block) {
 	if f.end == overdue {
 		f.end = growing
 	}
-	if at := f.cut.fingerprint(); at.bytes > f.mark.bytes {
+	if at := f.cut.fingerprint(); at.bytes > f.mark.bytes && !b.isProjected {
 		f.mark = at
 	}
 	if b.next() > f.from {

@@ -88,6 +88,15 @@ func (rows[T]) New() codec.Decode[T] { return &rowDecoder[T]{opts: []avro.Opt{av
 // ExpectedColumns lists the columns that T has fields for. A run warns of one that no file has.
 func (rows[T]) ExpectedColumns() []string { return schemacodec.AvroNames(reflect.TypeFor[T]()) }
 
+// DeclaredColumns returns emitter.Content.Declared. It is nil if T may have other fields than its own, or is no struct.
+func (r rows[T]) DeclaredColumns() []string {
+	t := reflect.TypeFor[T]()
+	if columns := r.ExpectedColumns(); t.Kind() == reflect.Struct && len(columns) == t.NumField() {
+		return columns
+	}
+	return nil
+}
+
 // OptionalColumns lists the columns that a file may lack although an earlier one has had them.
 func (r rows[T]) OptionalColumns() []string { return slices.Clone(r.optional) }
 

@@ -45,6 +45,12 @@ func openParquet(r io.ReaderAt, size int64, opts parquetOptions) (header []strin
 	if err != nil {
 		return nil, nil, err
 	}
+	if file, ok := r.(remoteFile); ok {
+		if declared, isRemote := file.Remote(); isRemote {
+			src.isRemote = true
+			root.omitOthers(declared)
+		}
+	}
 	text, err := json.Marshal(root.avroType())
 	if err != nil {
 		return nil, nil, err
@@ -91,8 +97,10 @@ func (f *parquetFile) nextGroup() error {
 		return unsupported("Parquet rows without columns are not supported", "write the file with at least one column")
 	}
 	f.left = g.NumRows
-	for i := range f.readers {
-		f.readers[i].open(&g.Columns[i].MetaData)
+	for _, c := range f.root.children {
+		for i := c.first; i < c.end && !c.isOmitted; i++ {
+			f.readers[i].open(&g.Columns[i].MetaData)
+		}
 	}
 	return nil
 }
@@ -103,6 +111,9 @@ func (f *parquetFile) nextGroup() error {
 
 // appendColumn appends c with its repetition: as an array or a map, as a union with null, or as it is.
 func (f *parquetFile) appendColumn(dst []byte, c *column, repetition int) ([]byte, error) {
+	if c.isOmitted {
+		return dst, nil
+	}
 	if !c.optional && !c.repeated {
 		return f.appendContent(dst, c, repetition)
 	}

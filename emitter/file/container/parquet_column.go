@@ -27,6 +27,7 @@ type columnReader struct {
 	left   int64 // the entries of the row group whose levels have not been read
 	inPage int32 // those of them that are in the current page
 
+	window                   window
 	page                     []byte
 	repetitions, definitions runReader
 	values                   valueReader
@@ -44,6 +45,7 @@ func (r *columnReader) open(chunk *format.ColumnMetaData) {
 	if at := chunk.DictionaryPageOffset; at > 0 && (at < r.offset || r.offset == 0) {
 		r.offset = at
 	}
+	r.window.end = r.offset + chunk.TotalCompressedSize
 	r.values.dictionary.count = 0
 }
 
@@ -114,6 +116,9 @@ func (r *columnReader) value(repetition int) ([]byte, error) {
 
 // readPage reads the next page, which need not have entries.
 func (r *columnReader) readPage() error {
+	if r.source.isRemote {
+		r.source.window = &r.window
+	}
 	var h format.PageHeader
 	content, err := r.source.readHeader(r.offset, &h)
 	if err != nil {

@@ -70,12 +70,22 @@ type pageSource struct {
 	codecs codecs
 
 	header, compressed []byte
+
+	isRemote bool
+	window   *window // of the column whose page is being read from a remote file; nil while the footer is read
 }
 
 func (s *pageSource) readAt(buf []byte, offset int64) error {
 	if offset < 0 || offset > s.size-int64(len(buf)) {
 		return errParquetTruncated
 	}
+	if s.window != nil {
+		return s.window.readAt(s, buf, offset)
+	}
+	return s.readFile(buf, offset)
+}
+
+func (s *pageSource) readFile(buf []byte, offset int64) error {
 	switch n, err := s.r.ReadAt(buf, offset); {
 	case n == len(buf):
 		return nil

@@ -24,6 +24,8 @@ type column struct {
 
 	children []*column
 	role     role
+
+	isOmitted bool // it is not read, and its Avro type is null
 }
 
 // path returns the names from the root down to c, for messages.
@@ -49,6 +51,8 @@ type object = map[string]any
 // avroType returns the Avro type of c with its repetition.
 func (c *column) avroType() any {
 	switch {
+	case c.isOmitted:
+		return "null"
 	case c.role == asEntry:
 		return object{"type": "map", "values": c.children[1].avroType()}
 	case c.repeated:

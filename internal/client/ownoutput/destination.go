@@ -1,6 +1,11 @@
 package ownoutput
 
-import "path/filepath"
+import (
+	"path/filepath"
+
+	"github.com/tridentd/tridentd/bucket"
+	"github.com/tridentd/tridentd/internal/client/buckettree"
+)
 
 // Destination is embedded in a built-in target of the Go API. It has no exported members, so it adds nothing to that API.
 type Destination struct {
@@ -14,10 +19,20 @@ type Destination struct {
 func InTopic(t Topic) Destination { return Destination{topic: &t} }
 
 // InDir returns the destination of a file sink.
-func InDir(dir string) Destination { return Destination{directory: dir} }
+func InDir(dir string) Destination { return Destination{directory: pathOf(dir)} }
 
 // InSharedDir is InDir for a sink whose files have the name of the pipeline before that of the sink.
-func InSharedDir(dir string) Destination { return Destination{directory: dir, namesPipeline: true} }
+func InSharedDir(dir string) Destination {
+	return Destination{directory: pathOf(dir), namesPipeline: true}
+}
+
+// pathOf returns the path under which a source sees a directory, which may be the URL of a bucket.
+func pathOf(dir string) string {
+	if bucket.IsURL(dir) {
+		return buckettree.PathOf(dir)
+	}
+	return dir
+}
 
 // InDatabase returns the destination of a table in a SQLite file. The path is empty for any other database.
 func InDatabase(path string) Destination { return Destination{database: path} }

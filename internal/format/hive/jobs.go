@@ -6,10 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
+
+	"github.com/tridentd/tridentd/internal/base/filetree"
 )
 
 // On Databricks, a job N writes its files in place, with -tid-N- in their names. In each directory, it first creates
@@ -21,7 +22,7 @@ var (
 )
 
 // Uncommitted returns the files among paths that a job has not committed, or that a later job has replaced.
-func Uncommitted(paths []string) (map[string]bool, error) {
+func Uncommitted(tree filetree.Tree, paths []string) (map[string]bool, error) {
 	byDir := map[string]*jobs{}
 	for _, path := range paths {
 		dir, name := filepath.Split(path)
@@ -29,7 +30,7 @@ func Uncommitted(paths []string) (map[string]bool, error) {
 			continue
 		}
 		byDir[dir] = &jobs{marked: map[string]bool{}, added: map[string]bool{}, removed: map[string]bool{}}
-		if err := byDir[dir].read(filepath.Clean(dir)); err != nil {
+		if err := byDir[dir].read(tree, filepath.Clean(dir)); err != nil {
 			return nil, err
 		}
 	}
@@ -53,8 +54,8 @@ func (j *jobs) excludes(name string) bool {
 	return j.removed[name] || job != nil && j.marked[job[1]] && !j.added[name]
 }
 
-func (j *jobs) read(dir string) error {
-	entries, err := os.ReadDir(dir)
+func (j *jobs) read(tree filetree.Tree, dir string) error {
+	entries, err := tree.ReadDir(dir)
 	if err != nil {
 		return unlessGone(err)
 	}
@@ -67,15 +68,15 @@ func (j *jobs) read(dir string) error {
 		if marker[1] != "committed" {
 			continue
 		}
-		if err := j.readCommit(filepath.Join(dir, entry.Name())); err != nil {
+		if err := j.readCommit(tree, filepath.Join(dir, entry.Name())); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (j *jobs) readCommit(path string) error {
-	text, err := os.ReadFile(path)
+func (j *jobs) readCommit(tree filetree.Tree, path string) error {
+	text, err := tree.ReadFile(path)
 	if err != nil {
 		return unlessGone(err)
 	}
@@ -109,8 +110,8 @@ func DirsOf(file string) []string {
 }
 
 // IsJobOutput reports whether a file is named as by Spark or Hadoop, or is in a table with their marker of success.
-func IsJobOutput(file string) bool {
-	return strings.HasPrefix(filepath.Base(file), "part-") || HasSucceeded(TableOf(file))
+func IsJobOutput(tree filetree.Tree, file string) bool {
+	return strings.HasPrefix(filepath.Base(file), "part-") || HasSucceeded(tree, TableOf(file))
 }
 
 // TableOf returns the directory of a file's table.
@@ -120,7 +121,7 @@ func TableOf(file string) string {
 }
 
 // HasSucceeded reports whether a table has the marker that a job writes last.
-func HasSucceeded(table string) bool {
-	_, err := os.Stat(filepath.Join(table, "_SUCCESS"))
+func HasSucceeded(tree filetree.Tree, table string) bool {
+	_, err := tree.Stat(filepath.Join(table, "_SUCCESS"))
 	return err == nil
 }

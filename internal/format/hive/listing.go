@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/tridentd/tridentd/internal/base/filetree"
 )
 
 // markers match the names under which writers keep uncommitted output and their own records. Each has an underscore.
@@ -61,30 +63,33 @@ const (
 )
 
 // hasLog reports whether a directory has the named log. Iceberg's has an ordinary name, so its content decides.
-func hasLog(dir, name string) bool {
+func hasLog(tree filetree.Tree, dir, name string) bool {
 	log := filepath.Join(dir, name)
 	if name != icebergLog {
-		_, err := os.Stat(log)
+		_, err := tree.Stat(log)
 		return err == nil
 	}
-	entries, _ := os.ReadDir(log) // a directory that cannot be listed is not a log
+	entries, _ := tree.ReadDir(log) // a directory that cannot be listed is not a log
 	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return icebergVersion.MatchString(e.Name()) })
 }
 
 var icebergVersion = regexp.MustCompile(`^v?\d.*\.metadata\.json(\.gz)?$`)
 
 // Files returns the paths of the data files in a directory and below it. It follows symbolic links.
-func Files(dir string) ([]string, error) {
-	var l listing
+func Files(tree filetree.Tree, dir string) ([]string, error) {
+	l := listing{tree: tree}
 	err := l.add(dir, nil)
 	return l.files, err
 }
 
-type listing struct{ files []string }
+type listing struct {
+	tree  filetree.Tree
+	files []string
+}
 
 // add adds a file, or the files of a directory. What a writer removes meanwhile is left out.
 func (l *listing) add(path string, ancestors []os.FileInfo) error {
-	info, err := os.Stat(path)
+	info, err := l.tree.Stat(path)
 	switch {
 	case err != nil:
 		return unlessGone(err)
@@ -94,14 +99,14 @@ func (l *listing) add(path string, ancestors []os.FileInfo) error {
 	case !info.IsDir(), slices.ContainsFunc(ancestors, func(a os.FileInfo) bool { return os.SameFile(a, info) }):
 		return nil
 	}
-	entries, err := os.ReadDir(path)
+	entries, err := l.tree.ReadDir(path)
 	if err != nil {
 		return unlessGone(err)
 	}
 	first, streamed := len(l.files), false
 	for _, entry := range entries {
 		switch name := entry.Name(); {
-		case logs[name] != "" && hasLog(path, name):
+		case logs[name] != "" && hasLog(l.tree, path, name):
 			return fmt.Errorf("%s is a table of %s: %w", path, logs[name], ErrLog)
 		case name == streamLog:
 			streamed = true
@@ -122,7 +127,7 @@ func (l *listing) add(path string, ancestors []os.FileInfo) error {
 
 // dropUncommitted removes from l.files[first:] the files that the log of a streaming sink does not list.
 func (l *listing) dropUncommitted(first int, log string) error {
-	committed, err := committedNames(log)
+	committed, err := committedNames(l.tree, log)
 	kept := slices.DeleteFunc(l.files[first:], func(file string) bool { return !committed[filepath.Base(file)] })
 	l.files = l.files[:first+len(kept)]
 	return err

@@ -5,12 +5,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"os"
 	"path"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/tridentd/tridentd/internal/base/filetree"
 )
 
 // streamLog is the directory in which Spark's streaming sink lists its committed files. That sink writes files in place,
@@ -20,8 +21,8 @@ const streamLog = "_spark_metadata"
 
 // committedNames returns the names of the files that a log lists. The directories do not matter: each name has a UUID,
 // and the table may have been moved.
-func committedNames(log string) (map[string]bool, error) {
-	entries, err := os.ReadDir(log)
+func committedNames(tree filetree.Tree, log string) (map[string]bool, error) {
+	entries, err := tree.ReadDir(log)
 	if err != nil {
 		return nil, err
 	}
@@ -33,7 +34,7 @@ func committedNames(log string) (map[string]bool, error) {
 	}
 	names := map[string]bool{}
 	for _, n := range slices.Backward(slices.Sorted(maps.Keys(batches))) {
-		if err := addCommitted(names, batches[n]); err != nil {
+		if err := addCommitted(tree, names, batches[n]); err != nil {
 			return nil, err
 		}
 		if strings.HasSuffix(batches[n], ".compact") {
@@ -44,8 +45,8 @@ func committedNames(log string) (map[string]bool, error) {
 }
 
 // addCommitted adds the names in one file of the log, which has a version and then a line of JSON for each data file.
-func addCommitted(names map[string]bool, file string) error {
-	text, err := os.ReadFile(file)
+func addCommitted(tree filetree.Tree, names map[string]bool, file string) error {
+	text, err := tree.ReadFile(file)
 	if err != nil {
 		return err
 	}
@@ -66,9 +67,9 @@ func addCommitted(names map[string]bool, file string) error {
 }
 
 // LogOf returns the log that decides which files of a directory belong to its table, or "".
-func LogOf(dir string) string {
+func LogOf(tree filetree.Tree, dir string) string {
 	for _, name := range append(slices.Sorted(maps.Keys(logs)), streamLog) {
-		if hasLog(dir, name) {
+		if hasLog(tree, dir, name) {
 			return filepath.Join(dir, name)
 		}
 	}
@@ -76,7 +77,7 @@ func LogOf(dir string) string {
 }
 
 // IsPart reports whether a directory holds only a part of a table, so that the log and the markers are further up.
-func IsPart(dir string) bool {
+func IsPart(tree filetree.Tree, dir string) bool {
 	name := filepath.Base(dir)
-	return strings.Contains(name, "=") || name == icebergData && hasLog(filepath.Dir(dir), icebergLog)
+	return strings.Contains(name, "=") || name == icebergData && hasLog(tree, filepath.Dir(dir), icebergLog)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/connector"
 	"github.com/tridentd/tridentd/emitter/file"
+	"github.com/tridentd/tridentd/internal/lang/diag"
 )
 
 const detected = "detected"
@@ -19,7 +20,7 @@ func FileSourceSettings() []connector.Setting {
 	return slices.Concat([]connector.Setting{
 		{
 			Name: "paths", Kind: connector.List, Required: true, Item: texts, Example: "paths: [data/*.csv.gz]",
-			Doc: "Files, directories or glob patterns. See [files.md](files.md).",
+			Doc: "Files, directories or glob patterns, on a disk or as the URLs of a bucket. See [files.md](files.md).",
 		},
 		choice("compression", "The compression.", "none", "gzip", "zstd", "bzip2", "lz4"),
 		{
@@ -77,6 +78,10 @@ func fileSequenceSettings() []connector.Setting {
 			Doc: "Follows log rotation by content. With `false`, every new file name is new content, also in an overwritten directory.",
 		},
 		{
+			Name: "follow", Kind: connector.Bool, Default: "true",
+			Doc: "With `false`, only the objects that a [bucket](files.md#buckets) has at the first start are read.",
+		},
+		{
 			Name: "ignore_lost_lines", Kind: connector.Bool, Default: "false",
 			Doc: "Continues if a file or a rotated log [disappears before it is read to its end](files.md#lost-lines).",
 		},
@@ -107,8 +112,16 @@ func NewFileSource(v connector.Value) (file.Source, error) {
 	if rotate := v.Get("rotate"); rotate.Set {
 		src = src.Rotate(rotate.Bool)
 	}
-	if e, ok := errors.AsType[*file.SettingError](src.Validate()); ok {
+	if follow := v.Get("follow"); follow.Set {
+		src = src.Follow(follow.Bool)
+	}
+	err := src.Validate()
+	if e, ok := errors.AsType[*file.SettingError](err); ok {
 		return src, v.Get(e.Setting).Errorf("", "%v", e)
+	}
+	if err != nil {
+		msg, hint := diag.MessageAndHint(err)
+		return src, v.Get("paths").Errorf(hint, "%s", msg)
 	}
 	return src, nil
 }

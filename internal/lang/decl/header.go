@@ -115,9 +115,23 @@ func (in fileInput) content() emitter.Content {
 // source. It returns any other source unchanged.
 func (d *Decode) expecting(src emitter.Source) emitter.Source {
 	if s, ok := d.withContainer(src).(emitter.Detecting); ok {
-		return s.Expect(d.content)
+		content := d.content
+		content.Declared = d.declaredColumns()
+		return s.Expect(content)
 	}
 	return src
+}
+
+// declaredColumns returns emitter.Content.Declared. Only a table in SQL has no other columns than those that it declares.
+func (d *Decode) declaredColumns() []string {
+	if !d.InSQL || d.Schema == nil || d.Schema.avro != nil {
+		return nil
+	}
+	columns := []string{}
+	for _, t := range d.Types {
+		columns = append(columns, catalog.DataName(t.Name))
+	}
+	return columns
 }
 
 // sample returns the samples of the files that can be read, and notes what was found in them.

@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/tridentd/tridentd/bucket"
 	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/internal/base/relname"
 	"github.com/tridentd/tridentd/internal/client/ownoutput"
@@ -55,7 +56,7 @@ func (d *Declaration) withoutOwnOutput(samples []file.Sample, dir string) []file
 }
 
 func pathIn(dir, path string) string {
-	if filepath.IsAbs(path) {
+	if filepath.IsAbs(path) || bucket.IsURL(path) {
 		return path
 	}
 	return filepath.Join(dir, path)
