@@ -11,10 +11,10 @@ import (
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/bucket"
+	"github.com/tridentd/tridentd/internal/client/catalogs"
 	"github.com/tridentd/tridentd/internal/format/icebergrow"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/filesink"
-	"github.com/tridentd/tridentd/sink/icebergsink/internal/catalogs"
 )
 
 // Config configures a sink.

@@ -15,9 +15,9 @@ import (
 	"github.com/apache/iceberg-go/table"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/client/catalogs"
 	"github.com/tridentd/tridentd/sink"
 	"github.com/tridentd/tridentd/sink/filesink"
-	"github.com/tridentd/tridentd/sink/icebergsink/internal/catalogs"
 )
 
 func must(tb testing.TB, err error) {

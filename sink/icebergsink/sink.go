@@ -10,10 +10,10 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/client/catalogs"
 	"github.com/tridentd/tridentd/internal/client/sinkport"
 	"github.com/tridentd/tridentd/internal/format/icebergrow"
 	"github.com/tridentd/tridentd/sink"
-	"github.com/tridentd/tridentd/sink/icebergsink/internal/catalogs"
 	"github.com/tridentd/tridentd/sink/icebergsink/internal/lake"
 )
 
