@@ -12,6 +12,7 @@ import (
 	"github.com/parquet-go/parquet-go"
 
 	"github.com/tridentd/tridentd/internal/base/spill"
+	"github.com/tridentd/tridentd/internal/client/catalogs"
 	"github.com/tridentd/tridentd/internal/format/parquetrow"
 )
 
@@ -93,10 +94,10 @@ func (f *dataFile) bytesOf(positions *dv.RoaringPositionBitmap) int64 {
 // readDeletes adds the rows of f that a delete file deletes to positions.
 func (t *Table) readDeletes(ctx context.Context, d *entry, f *dataFile, positions *dv.RoaringPositionBitmap) error {
 	if d.vector != nil {
-		storage := &watchedFS{IO: t.fs}
+		storage := &catalogs.Watched{IO: t.fs}
 		vector, err := dv.ReadDV(storage, d.vector)
 		if err != nil {
-			return fmt.Errorf("file %s: %w", d.location, storage.classify(err))
+			return fmt.Errorf("file %s: %w", d.location, classify(storage, err))
 		}
 		positions.Or(vector)
 		return nil

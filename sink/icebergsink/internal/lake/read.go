@@ -9,6 +9,7 @@ import (
 	"github.com/apache/iceberg-go"
 	"github.com/parquet-go/parquet-go"
 
+	"github.com/tridentd/tridentd/internal/client/catalogs"
 	"github.com/tridentd/tridentd/internal/format/parquetrow"
 )
 
@@ -31,15 +32,15 @@ func (t *Table) read(ctx context.Context, e *entry, fields []parquetrow.Field, a
 	if e.format != iceberg.ParquetFile {
 		return fmt.Errorf("%w: its format is %s", parquetrow.ErrUnreadable, e.format)
 	}
-	storage := &watchedFS{IO: t.fs}
+	storage := &catalogs.Watched{IO: t.fs}
 	file, err := storage.Open(e.location)
 	if err != nil {
-		return storage.classify(err)
+		return classify(storage, err)
 	}
 	defer file.Close() //nolint:errcheck // it only reads
 	r, err := parquetrow.NewReader(file, e.size, readBufferBytes(len(fields)))
 	if err != nil {
-		return storage.classify(err)
+		return classify(storage, err)
 	}
 	if err := accept(r.IDs()); err != nil {
 		return err
@@ -58,7 +59,7 @@ func (t *Table) read(ctx context.Context, e *entry, fields []parquetrow.Field, a
 	if err == nil && position != e.rows {
 		err = fmt.Errorf("it has %d rows, but its manifest says %d", position, e.rows)
 	}
-	return cmp.Or(stopped, storage.classify(err))
+	return cmp.Or(stopped, classify(storage, err))
 }
 
 // coverage says whether a read may leave out columns of a file.
