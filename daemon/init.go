@@ -16,6 +16,7 @@ import (
 
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/names"
+	"github.com/tridentd/tridentd/internal/client/icebergport"
 	"github.com/tridentd/tridentd/internal/lang/starter"
 	"github.com/tridentd/tridentd/internal/operate/command"
 )
@@ -24,6 +25,7 @@ type initFlags struct {
 	output, name     string
 	topic, registry  string
 	brokers          []string
+	lake             icebergport.Access // without its table
 	tables, excluded []string
 	views            []string
 	timeout          time.Duration
@@ -38,15 +40,17 @@ const topicExample = "tridentd init --sql --topic orders --brokers 127.0.0.1:909
 func initCommand() *cobra.Command {
 	var f initFlags
 	cmd := &cobra.Command{
-		Use:   "init DATA... | init --topic TOPIC | init --sql URL [--views [PATTERN]]",
-		Short: "Write a first pipeline for a file, a topic or a PostgreSQL database",
+		Use:   "init DATA... | init --topic TOPIC | init --catalog CATALOG NAMESPACE.TABLE | init --sql URL [--views [PATTERN]]",
+		Short: "Write a first pipeline for a file, a topic, an Iceberg table or a PostgreSQL database",
 		Long: "init samples files or a Kafka topic, and writes a commented pipeline with the format and the types that it finds.\n" +
 			"For Debezium's change events, it declares their table with its key.\n" +
 			"DATA is a file, a directory or a quoted pattern. Given the URL of a PostgreSQL database, it declares its tables.\n" +
+			"With --catalog, it declares an Iceberg table from its schema.\n" +
 			"With --views it brings the database's views, and the tables, types, functions and indexes that they need.\n" +
 			"init never overwrites a file, never writes a password, and changes nothing on a server.",
 		Example: "  tridentd init --sql orders.csv\n  tridentd init 'logs/*.jsonl.gz' -o logs.yaml\n" +
 			"  " + topicExample + "\n" +
+			"  tridentd init --sql --catalog https://catalog.example shop.orders\n" +
 			`  tridentd init --sql "$DATABASE_URL" --views` + "\n" +
 			`  tridentd init --sql "$DATABASE_URL" --table 'sales.*' -o shop.sql`,
 		RunE: func(cmd *cobra.Command, args []string) error { return cmdline.UsageIfConfiguration(f.run(cmd, args)) },
@@ -59,6 +63,9 @@ func initCommand() *cobra.Command {
 	flags.StringSliceVar(&f.brokers, "brokers", nil,
 		"brokers without TLS or SASL (default: KAFKA_BROKERS, with the KAFKA_TLS and KAFKA_SASL variables)")
 	flags.StringVar(&f.registry, "registry", "", "the URL of the schema registry, for a topic in Avro or Protobuf")
+	flags.StringVar(&f.lake.Catalog, "catalog", "",
+		"the URL or the directory of an Iceberg catalog; a token is taken from "+catalogTokenVariable)
+	flags.StringVar(&f.lake.Warehouse, "warehouse", "", "the warehouse in that catalog")
 	command.NamesFlag(cmd, &f.tables, "table", "declare only these tables of the database, such as orders or 'sales.*' (default: all)")
 	command.NamesFlag(cmd, &f.excluded, "exclude-table", "leave out these tables of the database")
 	command.NamesFlag(cmd, &f.views, "views", "bring all views of the database, or those that match a pattern such as 'report_*'")
@@ -82,6 +89,10 @@ func (f *initFlags) run(cmd *cobra.Command, paths []string) error {
 		return cmdline.UsageErrorf("an argument is empty; if it is a variable such as $%s, set it first", starter.URLVariable)
 	case (f.sql || ofDatabase) && named && !inSQL:
 		return cmdline.UsageErrorf("--output %s: the name of a file in SQL must end in .sql", f.output)
+	case f.lake.Catalog != "" && (len(paths) != 1 || ofDatabase || f.topic != ""):
+		return cmdline.UsageErrorf("--catalog needs the name of one table, as in shop.orders")
+	case f.lake.Catalog == "" && f.lake.Warehouse != "":
+		return cmdline.UsageErrorf("--warehouse needs --catalog")
 	case (len(paths) == 0) == (f.topic == ""):
 		return cmdline.UsageErrorf("name the files to sample, or a topic with --topic, or the URL of a database")
 	case ofDatabase && len(paths) > 1:
@@ -106,17 +117,18 @@ func (f *initFlags) run(cmd *cobra.Command, paths []string) error {
 		return f.forDatabase(cmd, paths[0])
 	}
 	p := &starter.Pipeline{Name: f.name, Table: f.topic}
-	if f.topic == "" {
+	switch {
+	case f.lake.Catalog != "":
+		p.Table = paths[0][strings.LastIndexByte(paths[0], '.')+1:]
+	case f.topic == "":
 		p.Table = stem(paths[0])
 	}
 	switch {
 	case p.Name != "":
 	case named:
 		p.Name = pipelineName(stem(f.output))
-	case f.topic != "":
-		p.Name = pipelineName(f.topic)
 	default:
-		p.Name = pipelineName(stem(paths[0]))
+		p.Name = pipelineName(p.Table)
 	}
 	text, extension := p.Text, ".yaml"
 	if f.sql || inSQL {
@@ -126,9 +138,12 @@ func (f *initFlags) run(cmd *cobra.Command, paths []string) error {
 	if !named {
 		p.File = p.Name + extension
 	}
-	if f.topic != "" {
+	switch {
+	case f.topic != "":
 		err = f.sampleTopic(cmd.Context(), p)
-	} else {
+	case f.lake.Catalog != "":
+		err = f.describeLakeTable(cmd.Context(), paths[0], p)
+	default:
 		err = sampleFiles(paths, p)
 	}
 	if err != nil {

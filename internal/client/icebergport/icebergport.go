@@ -1,5 +1,5 @@
-// Package icebergport connects pipeline files to package icebergsink. The Iceberg library is large, so they do not import
-// that package: it registers itself here if the program imports it.
+// Package icebergport connects pipeline files to the packages icebergsink and icebergsource. The Iceberg library is large,
+// so they do not import those packages: each registers itself here if the program imports it.
 package icebergport
 
 import (
@@ -14,15 +14,19 @@ import (
 	"github.com/tridentd/tridentd/sink"
 )
 
+// Access says how to reach a table. It has the fields of icebergsource.Config.
+type Access struct {
+	Catalog, Table                      string
+	Warehouse, Storage                  string
+	Token, Credential, OAuth2URL, Scope string
+	SigningName, SigningRegion          string
+}
+
 // Settings are those of a sink in a pipeline file. icebergsink.Config describes them.
 type Settings struct {
 	Pipeline, Sink string
+	Access
 
-	Catalog, Warehouse, Storage         string
-	Token, Credential, OAuth2URL, Scope string
-	SigningName, SigningRegion          string
-
-	Table           string
 	Layout          *icebergrow.Layout
 	CreateTable     bool
 	PartitionBy     string
@@ -46,7 +50,8 @@ type missing struct{}
 var errMissing = batch.NewError(batch.Permanent, batch.CodeConfiguration, "iceberg",
 	errors.New("this program was built without the connector iceberg"),
 	"install the full tridentd with go install github.com/tridentd/tridentd/cmd/tridentd@latest, or with "+
-		"go install ./cmd/tridentd in its repository; a program of your own imports github.com/tridentd/tridentd/sink/icebergsink")
+		"go install ./cmd/tridentd in its repository; a program of your own imports github.com/tridentd/tridentd/sink/icebergsink "+
+		"to write tables, and github.com/tridentd/tridentd/emitter/icebergsource to read them")
 
 func (missing) Open(Settings, emitter.Env) (sink.Sink, error) { return nil, errMissing }
 

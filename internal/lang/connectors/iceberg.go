@@ -20,13 +20,19 @@ func init() {
 	connector.Sinks.Register(connector.Entry[connector.Sink]{
 		Name:     "iceberg",
 		Doc:      "An Apache Iceberg table. See [Tables in a lake](../guide/iceberg.md).",
-		Settings: slices.Concat(icebergTableSettings(), icebergAccessSettings()),
+		Settings: slices.Concat(icebergNameSettings(), icebergSinkSettings(), icebergAccessSettings()),
 		New:      newIcebergSink,
 	})
-	builtinTraits["iceberg"] = Traits{Rows: AsColumns, Bytes: true}
+	connector.Sources.Register(connector.Entry[emitter.Source]{
+		Name:     "iceberg",
+		Doc:      "The rows of an Apache Iceberg table, and those that are appended. See [History from a lake](../guide/history.md).",
+		Settings: slices.Concat(icebergNameSettings(), icebergSourceSettings(), icebergAccessSettings()),
+		New:      newIcebergSource,
+	})
+	builtinTraits["iceberg"] = Traits{Rows: AsColumns, Bytes: true, Decode: func(connector.Value) string { return "parquet" }}
 }
 
-func icebergTableSettings() []connector.Setting {
+func icebergNameSettings() []connector.Setting {
 	return []connector.Setting{
 		{
 			Name: "catalog", Kind: connector.String, Required: true, Example: "catalog: lake",
@@ -36,6 +42,24 @@ func icebergTableSettings() []connector.Setting {
 			Name: "table", Kind: connector.String, Required: true, Example: "table: shop.orders",
 			Doc: "The table, with its namespace.",
 		},
+	}
+}
+
+func icebergSourceSettings() []connector.Setting {
+	return []connector.Setting{
+		{
+			Name: "follow", Kind: connector.Bool, Default: "true",
+			Doc: "With `false`, only the snapshot that is current at the first start is read.",
+		},
+		{
+			Name: "ignore_changes", Kind: connector.Bool, Default: "false",
+			Doc: "Passes over later snapshots that change or delete rows, and over the rows that they add. Otherwise they stop the run.",
+		},
+	}
+}
+
+func icebergSinkSettings() []connector.Setting {
+	return []connector.Setting{
 		columnsSetting(),
 		{
 			Name: "key", Kind: connector.List, Item: &connector.Setting{Kind: connector.Field}, Default: "none",
@@ -95,33 +119,52 @@ type icebergSink struct {
 	columns  []string
 }
 
-func newIcebergSink(c connector.Config) (connector.Sink, error) {
-	s := icebergport.Settings{
-		Pipeline: c.Pipeline, Sink: c.Name,
-		Catalog: c.Get("catalog").Text, Warehouse: c.Get("warehouse").Text, Storage: c.Get("storage").Text,
+func icebergAccess(c connector.Config) (icebergport.Access, error) {
+	a := icebergport.Access{
+		Catalog: c.Get("catalog").Text, Table: c.Get("table").Text,
+		Warehouse: c.Get("warehouse").Text, Storage: c.Get("storage").Text,
 		Token: c.Get("token").Text, OAuth2URL: c.Get("token_url").Text, Scope: c.Get("scope").Text,
 		SigningName: c.Get("signing_name").Text, SigningRegion: c.Get("signing_region").Text,
-		Table: c.Get("table").Text, CreateTable: c.Get("create_table").Bool, PartitionBy: c.Get("partition_by").Text,
+	}
+	if secret := c.Get("client_secret").Text; secret != "" {
+		a.Credential = c.Get("client_id").Text + ":" + secret
+	}
+	return a, errors.Join(checkIcebergName(c.Get("table")), checkIcebergAccess(c))
+}
+
+func newIcebergSource(c connector.Config) (emitter.Source, error) {
+	access, err := icebergAccess(c)
+	follow := c.Get("follow")
+	settings := icebergport.SourceSettings{Access: access, IsFinite: follow.Set && !follow.Bool, IgnoresChanges: c.Get("ignore_changes").Bool}
+	return icebergport.LinkedSource.Source(settings), err
+}
+
+func newIcebergSink(c connector.Config) (connector.Sink, error) {
+	access, err := icebergAccess(c)
+	s := icebergport.Settings{
+		Pipeline: c.Pipeline, Sink: c.Name, Access: access,
+		CreateTable: c.Get("create_table").Bool, PartitionBy: c.Get("partition_by").Text,
 		FormatVersion: int(c.Get("format_version").Int), ExpireSnapshots: c.Get("expire_snapshots").Bool,
 		CommitEvery: sink.DefaultPaceEvery,
 	}
 	if every := c.Get("commit_every"); every.Set {
 		s.CommitEvery = every.Duration
 	}
-	if secret := c.Get("client_secret").Text; secret != "" {
-		s.Credential = c.Get("client_id").Text + ":" + secret
-	}
-	return &icebergSink{s, c.Get("columns").Texts()}, errors.Join(checkIcebergTable(c), checkIcebergAccess(c))
+	return &icebergSink{s, c.Get("columns").Texts()}, errors.Join(checkIcebergFormat(c), err)
 }
 
-func checkIcebergTable(c connector.Config) error {
-	table := c.Get("table")
+func checkIcebergName(table connector.Value) error {
+	parts := strings.Split(table.Text, ".")
+	if table.Text != "" && (len(parts) < 2 || slices.Contains(parts, "")) { // an empty variable fails when the table is opened
+		return table.Errorf("write it as in shop.orders", "the table %q needs a namespace and a name", table.Text)
+	}
+	return nil
+}
+
+func checkIcebergFormat(c connector.Config) error {
 	version := c.Get("format_version")
 	scale := c.Get("scale")
-	parts := strings.Split(table.Text, ".")
 	switch {
-	case table.Text != "" && (len(parts) < 2 || slices.Contains(parts, "")): // an empty variable fails when the sink is opened
-		return table.Errorf("write it as in shop.orders", "the table %q needs a namespace and a name", table.Text)
 	case version.Int > 3:
 		return version.Errorf("use 2 or 3", "format_version %d is not supported", version.Int)
 	case scale.Int > parquetrow.MaxScale:

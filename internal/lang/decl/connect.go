@@ -54,6 +54,7 @@ func (d *Declaration) Connect(r *diag.Reporter) {
 	for _, s := range slices.Concat(d.Sinks, d.OmittedSinks) {
 		connectSink(c, connector.Sinks, s)
 		c.checkEmbeddedCatalog(s)
+		c.checkNotRead(s)
 	}
 	if d.Dead != nil {
 		connectSink(c, connector.DeadLetters, d.Dead.Sink)

@@ -41,7 +41,7 @@ func decodeKeyOf(n *setting.Node) *Decode {
 func (b *reader) readKeySchema(s *Source, dir string) {
 	switch d := s.Decode.key; {
 	case d == nil:
-	case s.connector == "file":
+	case s.ReadsFiles():
 		b.Add(d.at, "remove decode_key", "%s: the records of files have no keys", phrase.Source(s.Name))
 	case d.Kind == "csv":
 		b.readCSVKey(&s.Decode)

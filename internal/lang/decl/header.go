@@ -179,15 +179,15 @@ func (d *Declaration) sample(in fileInput, dir string) []file.Sample {
 	return slices.DeleteFunc(samples, func(s file.Sample) bool { return s.Columns == nil })
 }
 
-// ReadsFiles reports whether a source has the file connector.
-func (s *Source) ReadsFiles() bool { return s.connector == "file" }
+// ReadsFiles reports whether a source reads files, by their paths or as an Iceberg table.
+func (s *Source) ReadsFiles() bool { return s.connector == "file" || s.connector == "iceberg" }
 
 // ReadsTopics reports whether the source reads from Kafka.
 func (s *Source) ReadsTopics() bool { return s.connector == "kafka" }
 
 // Partitioned reports whether a source can take columns from the directories of its files.
 func (s *Source) Partitioned() bool {
-	return s.ReadsFiles() && slices.Contains([]string{"json", "csv", "avro", "parquet"}, s.Decode.Kind)
+	return s.connector == "file" && slices.Contains([]string{"json", "csv", "avro", "parquet"}, s.Decode.Kind)
 }
 
 // withPartitionColumns returns the columns of a CSV file, followed by the declared ones that only its path has.

@@ -153,10 +153,12 @@ func (b *reader) readSchemas(dir string) {
 		d := &s.Decode
 		b.readKeySchema(s, dir)
 		switch what := phrase.Source(s.Name).Spell(b.Speller); {
+		case s.connector == "iceberg" && d.Kind != "parquet":
+			b.Add(d.at, "remove it", "%s: an Iceberg table has its own format", what)
 		case d.Kind == "debezium":
 			b.readDebezium(s, dir)
 		case encodings[d.Kind] != catalog.BySchema || s.connector == "" || s.Replicated():
-		case s.connector == "file" && d.Kind != "protobuf":
+		case s.ReadsFiles() && d.Kind != "protobuf":
 			b.readContainerSchema(d, dir, what)
 		case d.Kind == "parquet":
 			b.Advise(d.at, phrase.Decode("json"), "parquet needs files, which a %s source does not read", s.connector)

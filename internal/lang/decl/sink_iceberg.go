@@ -150,6 +150,18 @@ func (c *connecting) checkEmbeddedCatalog(s *Sink) {
 	}
 }
 
+// checkNotRead reports an Iceberg table that the pipeline both writes and follows, so that each row would return.
+func (c *connecting) checkNotRead(s *Sink) {
+	for _, source := range c.d.Sources {
+		isSame := func(name string) bool { return source.Settings.Get(name).Str() == s.Settings.Get(name).Str() }
+		follow := source.Settings.Get("follow")
+		if s.iceberg != nil && source.connector == "iceberg" && isSame("catalog") && isSame("table") && (follow == nil || follow.Bool) {
+			c.Add(s.At, "write to another table", "sink %s writes the table that %s follows, so its rows would be read again without end",
+				s.Name, source.Name)
+		}
+	}
+}
+
 // patternIncludes reports whether a pattern matches a file or one of the directories above it.
 func (d *Declaration) patternIncludes(pattern, file string) bool {
 	dir, _ := filepath.Abs(d.Dir) // without a working directory, both paths stay relative

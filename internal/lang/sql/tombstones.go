@@ -22,7 +22,7 @@ const (
 // needsTombstoneKeys reports whether a table can get tombstones, and has a primary key with fields of their missing
 // value and nothing of the record's key.
 func needsTombstoneKeys(t *sqlfile.Table, connector, format string) bool {
-	if connector == "file" || connector == "postgres" || format == "debezium" || format == "string" || format == "bytes" {
+	if connector == "file" || connector == "iceberg" || connector == "postgres" || format == "debezium" || format == "string" || format == "bytes" {
 		return false
 	}
 	inValue := func(column string) bool { return !catalog.IsProperty(column) }

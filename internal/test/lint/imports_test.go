@@ -77,12 +77,13 @@ var owners = map[string][]string{
 	"github.com/redis/go-redis": {"internal/client/redisdb"},
 	"github.com/Azure":          {"connect/blob/azure"},
 	"github.com/aws":            {"connect/blob/s3"},
-	"golang.org/x/oauth2":       {"emitter/kafka", "sink/icebergsink"},
+	"golang.org/x/oauth2":       {"emitter/kafka", "internal/client/catalogs"},
 	"gocloud.dev":               {"connect/blob"},
 
 	// Tables in a lake. Only programs that ask for them link these (docs/adr/0013).
-	"github.com/apache/iceberg-go": {"sink/icebergsink"},
-	"github.com/google/uuid":       {"sink/icebergsink"},
+	"github.com/apache/iceberg-go": {"emitter/icebergsource", "internal/client/catalogs", "sink/icebergsink"},
+	"github.com/apache/arrow-go":   {"emitter/icebergsource"},
+	"github.com/google/uuid":       {"internal/client/catalogs", "sink/icebergsink"},
 
 	// Copy-on-write trees. Pebble links this library too.
 	"github.com/RaduBerinde/btreemap": {"internal/runtime/compute"},

@@ -112,6 +112,7 @@ var mayLink = map[string][]library{
 	"savepoint":                {libPebble},
 	"server":                   {libMetrics},
 	"sink/filesink":            {libParquet},
+	"emitter/icebergsource":    {libIceberg, libAWS, libOAuth, libSQLite},
 	"sink/icebergsink":         {libIceberg, libParquet, libAWS, libOAuth, libPostgres, libSQLite},
 	"sink/kafkasink":           {libKafka},
 	"sink/sqlsink":             {libPostgres, libSQLite},
