@@ -73,6 +73,7 @@ func (c *cutter) detect(whole bool) error {
 		d = detectJSON(sample, whole)
 	}
 	d.encoding = c.form.encoding
+	d.version = c.form.version
 	c.form.dialect, c.known = d.with(c.Source), true
 	return nil
 }
