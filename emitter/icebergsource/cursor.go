@@ -103,10 +103,8 @@ func (t *lakeTable) blocks(ctx context.Context, s span, from int64) iter.Seq2[*b
 	return func(yield func(*block, error) bool) {
 		r := spanReader{span: s, next: s.Start, yield: func(b *block) bool { return yield(b, nil) }}
 		var err error
-		if from < s.End-1 { // the last offset can be read after the snapshot has expired
+		if s.Rows > 0 {
 			err = r.readFiles(ctx, t, from)
-		} else {
-			r.next = s.End - 1
 		}
 		switch {
 		case err == nil:
@@ -145,8 +143,8 @@ func (r *spanReader) readFiles(ctx context.Context, t *lakeTable, from int64) er
 	if err != nil {
 		return err
 	}
-	if rows := rowsOf(files); rows != r.span.rows() {
-		return snap.classify(ctx, fmt.Errorf("its files have %d rows, and had %d", rows, r.span.rows()))
+	if rows := rowsOf(files); rows != r.span.Rows {
+		return snap.classify(ctx, fmt.Errorf("its files have %d rows, and had %d", rows, r.span.Rows))
 	}
 	scan := snap.scan(withSchema{snap.metadata, schema},
 		table.WithSelectedFields(format.columns...), table.WithArrowBatchSize(blockRows), table.WithMaxConcurrency(openFiles))

@@ -41,6 +41,7 @@ type tableEmitter struct {
 
 	mu         sync.Mutex // guards the fields below; a leaf
 	isAdmitted bool
+	isStarted  bool
 	spans      []span   // from the one with the committed position on
 	blocks     []*block // consecutive; the last one ends at next
 	acked      int64
@@ -80,10 +81,13 @@ func (*tableEmitter) Discovered() []batch.Position { return nil }
 
 func (e *tableEmitter) Recorded(ranges []batch.Range) { e.recorded = ranges }
 
-func (e *tableEmitter) Open(ctx context.Context, saved []batch.Position, _ bool) ([]batch.Position, error) {
+func (e *tableEmitter) Open(ctx context.Context, saved []batch.Position, isNew bool) ([]batch.Position, error) {
 	i := slices.IndexFunc(saved, func(at batch.Position) bool { return at.Partition == e.partition })
 	if i < 0 {
 		first, err := e.table.firstSpan(ctx)
+		if err == nil && isNew { // a replay has no position either, and its columns may have been renamed since
+			err = e.table.checkColumns(first)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -118,10 +122,16 @@ func (e *tableEmitter) Admit(positions []batch.Position) {
 		e.acked = at.Next
 		e.planned = at.Next
 		e.next = at.Next
-		e.background.Go(e.readAhead)
-		if !e.table.isFinite {
-			e.background.Go(e.follow)
-		}
+		signal(e.ready)
+	}
+}
+
+// start begins the background work. A replay never plans, and so needs none. The caller holds e.mu.
+func (e *tableEmitter) start() {
+	e.isStarted = true
+	e.background.Go(e.readAhead)
+	if !e.table.isFinite {
+		e.background.Go(e.follow)
 	}
 }
 
@@ -140,6 +150,9 @@ func (e *tableEmitter) Plan(p batch.Partition, from int64, limit emitter.Limit) 
 	defer e.mu.Unlock()
 	if p != e.partition || !e.isAdmitted {
 		return batch.Range{}, false
+	}
+	if !e.isStarted {
+		e.start()
 	}
 	defer signal(e.wake)
 	e.planned = from

@@ -22,13 +22,16 @@ func (t *lakeTable) firstSpan(ctx context.Context) (span, error) {
 		return span{}, err
 	}
 	empty := span{Table: loaded.Metadata().TableUUID().String(), Names: loaded.Schema().ID}
-	if _, _, err := t.bind(loaded.Metadata(), empty.Names, empty.Names); err != nil {
-		return span{}, err
-	}
 	if loaded.CurrentSnapshot() == nil {
 		return empty, nil
 	}
 	return t.spanAfter(ctx, empty, loaded.CurrentSnapshot())
+}
+
+// checkColumns checks the declared columns against the metadata from which firstSpan has made a span.
+func (t *lakeTable) checkColumns(first span) error {
+	_, _, err := t.bind(t.latest.Load().Metadata(), first.Names, first.Names)
+	return err
 }
 
 // snapshotsAfter loads the table, and returns the snapshots that follow a span, oldest first.
@@ -58,9 +61,14 @@ func (t *lakeTable) snapshotsAfter(ctx context.Context, last span) (later []*tab
 			return later, nil
 		}
 	}
-	isAncestryCut := len(later) > 0 && later[0].ParentSnapshotID != nil && later[0].SequenceNumber > last.Sequence
-	if isAncestryCut {
-		return nil, t.diverged(batch.CodeOutOfRange, fmt.Sprintf("has lost the snapshot %d to an expiry before it was read", *later[0].ParentSnapshotID))
+	// Some writers also remove the ID of an expired parent. Sequence numbers then show whether a snapshot is missing.
+	if len(later) > 0 {
+		switch oldest := later[0]; {
+		case oldest.SequenceNumber > last.Sequence+1:
+			return nil, t.diverged(batch.CodeOutOfRange, "has lost snapshots to an expiry before they were read")
+		case oldest.SequenceNumber == last.Sequence+1 && oldest.ParentSnapshotID == nil && loaded.SnapshotByID(last.Snapshot) == nil:
+			return later, nil
+		}
 	}
 	return nil, t.diverged(batch.CodeTopicChanged, fmt.Sprintf("has been rolled back or replaced, and no longer descends from the snapshot %d", last.Snapshot))
 }
@@ -81,6 +89,7 @@ func (t *lakeTable) spanAfter(ctx context.Context, last span, next *table.Snapsh
 	s.Snapshot = next.SnapshotID
 	s.Sequence = next.SequenceNumber
 	s.IsWhole = last.Snapshot == 0
+	s.Rows = 0
 	s.Start = last.End
 	s.End = s.Start + 1
 	snap, err := t.snapshotOf(ctx, s)
@@ -93,7 +102,8 @@ func (t *lakeTable) spanAfter(ctx context.Context, last span, next *table.Snapsh
 		}
 	}
 	files, err := snap.files(ctx, s.IsWhole)
-	s.End += rowsOf(files)
+	s.Rows = rowsOf(files)
+	s.End = s.Start + max(s.Rows, 1)
 	return s, err
 }
 

@@ -118,7 +118,7 @@ func (s Source) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
 	if err != nil {
 		return []doctor.Finding{doctor.Of(s.Describe(), err)}
 	}
-	return []doctor.Finding{{Subject: s.Describe(), Text: fmt.Sprintf("can be read; its files have %d rows", first.rows())}}
+	return []doctor.Finding{{Subject: s.Describe(), Text: fmt.Sprintf("can be read; its files have %d rows", first.Rows)}}
 }
 
 func (s Source) name() ([]string, error) {

@@ -11,8 +11,8 @@ import (
 
 // span is the offsets of one snapshot. Its JSON is the identity of positions and ranges, and so a stored format.
 //
-// Each row of the files that the source reads from the snapshot has an offset, even if it is deleted. One more offset ends
-// the span, so that the position also moves past a snapshot without rows, which may then expire.
+// Each row of the files that the source reads from the snapshot has an offset, even if it is deleted. A snapshot without
+// such rows has one offset, so that the position moves past it, and it may then expire.
 type span struct {
 	Table string `json:"table"` // the UUID
 	// Names is the ID of the schema that was current at the first start.
@@ -23,12 +23,12 @@ type span struct {
 	Sequence int64 `json:"sequence"`
 	// IsWhole says that the span has all rows of the snapshot, and not only those that it has appended.
 	IsWhole bool `json:"whole,omitempty"`
+	// Rows counts the rows of its files.
+	Rows int64 `json:"rows"`
 
 	Start int64 `json:"start"`
 	End   int64 `json:"end"`
 }
-
-func (s span) rows() int64 { return max(s.End-s.Start-1, 0) }
 
 func (s span) identity() string {
 	text, _ := json.Marshal(s) //nolint:errchkjson // it has only strings, integers and booleans

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	_ "github.com/tridentd/tridentd/emitter/icebergsource"
 	"github.com/tridentd/tridentd/internal/test/e2e"
 	"github.com/tridentd/tridentd/internal/test/icebergtest"
 	_ "github.com/tridentd/tridentd/sink/icebergsink"
