@@ -29,6 +29,9 @@ type Input struct {
 	// Discard makes WriteInput first delete the segments from number DiscardFrom on.
 	Discard     bool
 	DiscardFrom uint64
+	// Keys are written by WriteInput. Unless FirstPeriod is zero, it also deletes the keys of all periods before that.
+	Keys        []InputKey
+	FirstPeriod uint64
 }
 
 // InputSegment is one segment of an Input.
@@ -89,6 +92,9 @@ func WriteInput(ctx context.Context, db *DB, in Input) error {
 			}
 		}
 		if err := w.putSegments(&in); err != nil {
+			return nil, err
+		}
+		if err := w.putInputKeys(&in); err != nil {
 			return nil, err
 		}
 		return func() {}, w.set(inputPrefix(inputNote, in.Log), in.Note)

@@ -83,13 +83,17 @@ func CheckSlots(n int64) error {
 
 // CheckDistributed returns an error if a cluster cannot read the source. It does no I/O.
 func CheckDistributed(s *Source) error {
+	refusal := clusterError("send the records to a Kafka topic and read that, or run without a cluster",
+		"source %s cannot be read by several workers", s.ID)
+	if s.Posted != nil {
+		return refusal
+	}
 	e, err := s.Open(Env{Logger: hclog.NewNullLogger()})
 	if err != nil {
 		return nil //nolint:nilerr // the run reports it, as it does without a cluster
 	}
 	if _, ok := e.(emitter.Distributed); !ok {
-		err = clusterError("send the records to a Kafka topic and read that, or run without a cluster",
-			"source %s cannot be read by several workers", s.ID)
+		err = refusal
 	}
 	if closeErr := e.Close(context.Background()); closeErr != nil {
 		return errors.Join(err, closeErr)

@@ -2,11 +2,13 @@ package plan
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/posting"
 	"github.com/tridentd/tridentd/internal/client/ownoutput"
 	"github.com/tridentd/tridentd/txstate"
 )
@@ -24,6 +26,8 @@ type Source struct {
 	OwnOutput ownoutput.Set
 	// Received is set for a source that cannot reread. Open then fails, and package runtime/inbox has its emitter.
 	Received *Received
+	// Posted is set for a source to which clients post records. Open then fails too, and that package has its emitter.
+	Posted *posting.Settings
 	// NewTask creates a task, which processes the records of one partition.
 	NewTask func() Task
 	// Results is set only in a plan from a FillPlanner. The source's records are then the stored results of that exchange.
@@ -34,7 +38,7 @@ type Source struct {
 	Partitioned bool
 	// IsFinite is the result of emitter.Finite.
 	IsFinite bool
-	// ReadsFiles is set for a source of files in SQL or YAML. None of its records is a tombstone.
+	// ReadsFiles is set for a source of files or of posted bodies in SQL or YAML. None of its records is a tombstone.
 	ReadsFiles bool
 	// OrderMatters says that a result depends on the order of the records with the same key, as a table's rows do.
 	OrderMatters bool
@@ -158,3 +162,8 @@ type StaticPart struct {
 
 // AcceptsIdleness reports whether a join by time goes on without a source with event time, while that is idle.
 func (s *Source) AcceptsIdleness() bool { return s.IsFinite || s.Time.AcceptsIdleness() }
+
+// TakesPosts reports whether clients post records to a source. The store then has their only copy.
+func (c *Computation) TakesPosts() bool {
+	return slices.ContainsFunc(c.Sources, func(s *Source) bool { return s.Posted != nil })
+}

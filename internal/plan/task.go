@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"errors"
+
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/effort"
 	"github.com/tridentd/tridentd/internal/base/hotkey"
@@ -24,6 +26,22 @@ type Task interface {
 	Process(c *batch.Chunk) error
 	// End flushes what the task has buffered to its context.
 	End() error
+}
+
+// RecordChecker is a Task that can decode records without processing them. A task that is used so must not run batches.
+type RecordChecker interface {
+	// CheckRecords returns a *batch.Error with the offset of the first record that cannot be decoded, or nil. The error has
+	// batch.NoOffset if the chunk's header is at fault.
+	CheckRecords(c *batch.Chunk) error
+}
+
+// UndecodableAt returns the error of a RecordChecker for that of a decoder.
+func UndecodableAt(offset int64, err error) error {
+	e, ok := errors.AsType[*batch.Error](err)
+	if !ok {
+		e = batch.NewError(batch.Permanent, batch.CodeBadRecord, "decode", err, batch.RemedyOf(err))
+	}
+	return e.At(batch.Partition{}, offset)
 }
 
 // StageTask is the Task of a stage after an exchange. It takes the rows of one shard, in key order. After End it may

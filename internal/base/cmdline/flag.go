@@ -45,6 +45,8 @@ var (
 	DeleteExtra = Flag{name: "--delete", field: "ResetSinksOptions.Delete"}
 	KeepExtra   = Flag{name: "--no-delete", field: "ResetSinksOptions.NoDelete"}
 
+	DiscardPosted = Flag{name: "--discard-posted", field: "the option DiscardPosted"}
+
 	Name       = Flag{name: "--name", field: "SavepointOptions.Name"}
 	AnySinks   = Flag{name: "--any-sinks", field: "RestoreOptions.AnySinks"}
 	OtherStore = Flag{name: "--other-store", field: "RestoreOptions.OtherStore"}

@@ -144,16 +144,39 @@ func locate(err error, p batch.Partition) error {
 	return err
 }
 
-// decode fills the root frame, rejects bad records and returns the others. An error is not the fault of a record.
-func (in *recordInput) decode(records []batch.Record) ([]int32, error) {
-	t := in.t
+// reset prepares the columns for a block.
+func (in *recordInput) reset(rows int) {
 	in.mem.Reset()
 	in.decoder.Reset()
 	for _, targets := range [...][]catalog.Target{in.properties, in.key.Fields, in.fields} {
 		for _, f := range targets {
-			f.Column.Reset(f.Type, len(records))
+			f.Column.Reset(f.Type, rows)
 		}
 	}
+}
+
+// CheckRecords implements plan.RecordChecker.
+func (t *task) CheckRecords(c *batch.Chunk) error {
+	if t.tc == nil {
+		t.tc = &plan.TaskContext{Batch: new(batch.Batch), Silent: true}
+		t.input.begin(t.tc)
+	}
+	if err := t.input.header(c.Fields); err != nil {
+		return plan.UndecodableAt(batch.NoOffset, err)
+	}
+	t.input.reset(len(c.Records))
+	for i := range c.Records {
+		if err := t.input.record(&c.Records[i], i); err != nil {
+			return plan.UndecodableAt(c.Records[i].Offset, err)
+		}
+	}
+	return nil
+}
+
+// decode fills the root frame, rejects bad records and returns the others. An error is not the fault of a record.
+func (in *recordInput) decode(records []batch.Record) ([]int32, error) {
+	t := in.t
+	in.reset(len(records))
 	if d, ok := in.decoder.(*decode.Changes); ok {
 		sel, err := in.decodeChanges(d, records)
 		if slices.ContainsFunc(t.stage.Steps, advancesWatermark) {

@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -63,7 +64,7 @@ func (p *planner) open(ctx context.Context, saved []txstate.SavedPosition) (err 
 }
 
 func (p *planner) openSource(ctx context.Context, s *plan.Source, saved []txstate.SavedPosition) (em emitter.Emitter, err error) {
-	em = p.sources.inboxes.emitter(s.ID)
+	em = cmp.Or(p.sources.inboxes.emitter(s.ID), p.newPosts(s, saved))
 	if em == nil {
 		if em, err = p.cfg.newEmitter(s); err != nil {
 			return nil, err

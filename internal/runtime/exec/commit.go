@@ -102,7 +102,7 @@ func (c *committer) commit(ctx context.Context, batches []pending) ([]*txstate.E
 		e.Took = b.took
 		entries[i], commits[i] = e, c.commitOf(b.Result, e)
 		commits[i].Positions = c.positionsOf(e, b.Result, saved)
-		commits[i].Input = c.sources.inboxes.inputOf(b.Job.Batch, read)
+		commits[i].Input = append(c.sources.inboxes.inputOf(b.Job.Batch, read), c.sources.postedInputOf(b.Job.Batch)...)
 	}
 	commits[0].Schemas = slices.Concat(c.schemas, commits[0].Schemas)
 	if c.targets.Any() {

@@ -12,12 +12,14 @@ import (
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/pace"
+	"github.com/tridentd/tridentd/internal/runtime/inbox"
 )
 
 // sources owns the open emitters and merges their ready signals. The list is fixed once Open has returned.
 type sources struct {
 	emitters []emitter.Emitter // indexed like Plan.Sources
 	inboxes  inboxes           // for the sources that have a receiver
+	posts    []*inbox.Posts    // those of emitters that take posted records
 	// misses counts, for each source, the plannings that have found nothing since it last signalled or had a range.
 	misses []atomic.Int32
 	// unheeded has, for each source, the time of its first signal since planning last visited it, or 0.

@@ -17,4 +17,6 @@
 //   - A resync (resync.go) compares the copy with a suspended table (suspend.go), and logs only the differences.
 //   - Verify (verify.go) makes the same comparison with a table that keeps changing, and only reports.
 //   - Staged (staged.go) passes the copy of a new table or column to the fill of a reload.
+//
+// The records that clients post to a source have a simpler log of their own, with the same storage and trimming: see Posts.
 package inbox

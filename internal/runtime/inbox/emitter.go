@@ -16,9 +16,12 @@ import (
 // Snapshots returns a snapshot of the store that has the kept input, like pebblestate.DB.Snapshot.
 type Snapshots = func() (*pebblestate.Snapshot, error)
 
-// OpenForReading returns an emitter that can reread the recorded ranges of any source. For a source with a receiver,
-// the emitter reads from the store and never contacts the server.
+// OpenForReading returns an emitter that can reread the recorded ranges of any source. For a source with a receiver or
+// with posted records, the emitter reads from the store and never contacts a server.
 func OpenForReading(s *plan.Source, env plan.Env, store Snapshots) (emitter.Emitter, error) {
+	if s.Posted != nil {
+		return &postsReader{source: s.ID, store: store}, nil
+	}
 	if s.Received == nil {
 		return s.Open(env)
 	}
@@ -28,6 +31,7 @@ func OpenForReading(s *plan.Source, env plan.Env, store Snapshots) (emitter.Emit
 
 // reader is an emitter that only reads.
 type reader struct {
+	passive
 	source   *plan.Received
 	store    Snapshots
 	inMemory func(segment uint64, of batch.Partition) (data []byte, lacks bool) // see Inbox.inMemory
@@ -35,21 +39,23 @@ type reader struct {
 
 func (r *reader) ID() string                    { return r.source.Table.Source }
 func (r *reader) Partitions() []batch.Partition { return []batch.Partition{r.source.Partition()} }
-func (*reader) Discovered() []batch.Position    { return nil }
-func (*reader) Admit([]batch.Position)          {}
-func (*reader) Ready() <-chan struct{}          { return nil }
-func (*reader) Ack(batch.Txid, []batch.Range)   {}
-func (*reader) Status() []emitter.Status        { return nil }
-func (*reader) Err() error                      { return nil }
-func (*reader) Close(context.Context) error     { return nil }
 
-// Ends returns no offsets. Inbox.Ends returns them for all tables together.
-func (*reader) Ends(context.Context) (map[batch.Partition]int64, error) {
+// passive has the methods of an emitter that plans nothing itself. Inbox.Choose and Inbox.Ends serve all tables together.
+type passive struct{}
+
+func (passive) Discovered() []batch.Position  { return nil }
+func (passive) Admit([]batch.Position)        {}
+func (passive) Ready() <-chan struct{}        { return nil }
+func (passive) Ack(batch.Txid, []batch.Range) {}
+func (passive) Status() []emitter.Status      { return nil }
+func (passive) Err() error                    { return nil }
+func (passive) Close(context.Context) error   { return nil }
+
+func (passive) Ends(context.Context) (map[batch.Partition]int64, error) {
 	return map[batch.Partition]int64{}, nil
 }
 
-// Plan finds nothing. Inbox.Choose plans the ranges of all tables together.
-func (*reader) Plan(batch.Partition, int64, emitter.Limit) (batch.Range, bool) {
+func (passive) Plan(batch.Partition, int64, emitter.Limit) (batch.Range, bool) {
 	return batch.Range{}, false
 }
 
@@ -73,7 +79,7 @@ func (in *Inbox) Emitter(source string) emitter.Emitter {
 		return nil
 	}
 	store := func() (*pebblestate.Snapshot, error) { return in.cfg.DB().Snapshot() }
-	return &live{reader{in.lanes[table].source, store, in.inMemory}, in, table}
+	return &live{reader{source: in.lanes[table].source, store: store, inMemory: in.inMemory}, in, table}
 }
 
 // live is the emitter of a table during a run.

@@ -31,6 +31,8 @@ type note struct {
 	Progress string `json:"progress,omitempty"`
 	// Supplied is set only in the store of a test: see MarkSupplied.
 	Supplied bool `json:"supplied,omitempty"`
+	// IsPosts says that the log belongs to Posts. The other fields are then unused.
+	IsPosts bool `json:"posts,omitempty"`
 	// Answer is the last answer to a standby's mark.
 	Answer markAnswer `json:"answer,omitzero"`
 }
@@ -55,6 +57,13 @@ func (n *note) encode() []byte {
 
 // readNotes returns the notes of all inboxes, by name.
 func readNotes(ctx context.Context, snap *pebblestate.Snapshot) (map[string]note, error) {
+	notes, err := readAllNotes(ctx, snap)
+	maps.DeleteFunc(notes, func(_ string, n note) bool { return n.IsPosts })
+	return notes, err
+}
+
+// readAllNotes also returns those of Posts.
+func readAllNotes(ctx context.Context, snap *pebblestate.Snapshot) (map[string]note, error) {
 	stored, err := pebblestate.InputNotes(ctx, snap)
 	notes := map[string]note{}
 	for name, b := range stored { // order: a map is made

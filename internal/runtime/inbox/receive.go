@@ -340,14 +340,19 @@ func (in *Inbox) noteDurable(position, segments uint64, ofNote bool) {
 
 // write retries a write until it succeeds or fails permanently. The executor reopens a store that has failed.
 func (in *Inbox) write(ctx context.Context, write pebblestate.Input) error {
+	return writeDurably(ctx, in.cfg.DB, in.cfg.Wake, write)
+}
+
+// writeDurably is Inbox.write. wake asks for the store to be reopened.
+func writeDurably(ctx context.Context, db func() *pebblestate.DB, wake func(), write pebblestate.Input) error {
 	pauses := delay.Doubling(minRetry, maxRetry)
 	for {
-		err := pebblestate.WriteInput(ctx, in.cfg.DB(), write)
+		err := pebblestate.WriteInput(ctx, db(), write)
 		reopens := errors.Is(err, pebblestate.ErrClosed) || errors.Is(err, pebblestate.ErrUnknownOutcome)
 		if err == nil || !reopens && batch.KindOf(err) == batch.Permanent {
 			return err
 		}
-		in.cfg.Wake()
+		wake()
 		if delay.Sleep(ctx, pauses.NextBackOff()) != nil {
 			return err
 		}
