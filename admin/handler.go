@@ -18,7 +18,7 @@ type Role uint8
 const (
 	RoleNone     = Role(server.RoleNone)     // health checks and the console's static files
 	RoleReader   = Role(server.RoleReader)   // every request that changes nothing, including all rows and records
-	RoleOperator = Role(server.RoleOperator) // also pause, resume, stop and savepoints
+	RoleOperator = Role(server.RoleOperator) // also pause, resume, stop, savepoints and posting records
 )
 
 // HandlerOptions configures [NewHandler]. With the zero value, only clients on a loopback address are served, as
@@ -34,6 +34,8 @@ type HandlerOptions struct {
 	// TokenFile holds the bearer tokens of operators and ReadTokenFile those of readers, one per line. They are reread
 	// when they change. Serve the handler over TLS if you use them on a network.
 	TokenFile, ReadTokenFile string
+	// PostTokenFile holds the tokens that can only post records to the sources of package httpsource.
+	PostTokenFile string
 	// AllowLocalUsers makes all users of the machine readers. It cannot be combined with token files.
 	AllowLocalUsers bool
 	// AllowHosts are the host names that clients with a token may use, besides localhost and IP addresses.
@@ -56,7 +58,8 @@ type Handler struct {
 //	mux.Handle("/pipeline/", http.StripPrefix("/pipeline", handler))
 func NewHandler(h *engine.Handle, o HandlerOptions) (*Handler, error) {
 	access := &server.Access{
-		TokenFile: o.TokenFile, ReadTokenFile: o.ReadTokenFile, AllowLocalUsers: o.AllowLocalUsers, AllowHosts: o.AllowHosts,
+		TokenFile: o.TokenFile, ReadTokenFile: o.ReadTokenFile, PostTokenFile: o.PostTokenFile,
+		AllowLocalUsers: o.AllowLocalUsers, AllowHosts: o.AllowHosts,
 	}
 	if o.Authorize != nil {
 		access.Authorize = func(r *http.Request) server.Role { return server.Role(o.Authorize(r)) }

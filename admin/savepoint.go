@@ -58,6 +58,8 @@ type RestoreOptions struct {
 	OtherStore bool
 	// AnySinks allows a store that disagrees with what the sinks hold. A run of it may be refused.
 	AnySinks bool
+	// DiscardPosted allows a store that lacks records which clients have posted to the replaced one.
+	DiscardPosted bool
 }
 
 // Restore makes a savepoint the data directory of a stopped pipeline, and returns the txid after which the next run
@@ -71,7 +73,7 @@ func Restore(ctx context.Context, t Target, o RestoreOptions) (txid batch.Txid, 
 		defer place.Close() //nolint:errcheck // it was only read
 		ro := datadir.RestoreOptions{
 			Place: place, Name: o.Name, Replace: o.Replace, OtherStore: o.OtherStore, AnySinks: o.AnySinks,
-			Timeout: t.timeout(),
+			DiscardPosted: o.DiscardPosted, Timeout: t.timeout(),
 		}
 		if o.To > 0 {
 			ro.To = &o.To

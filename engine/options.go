@@ -45,6 +45,9 @@ type Options struct {
 	// that it has run, which is otherwise an error. It empties the tables of external states. It has no effect once a
 	// batch has committed.
 	Fresh bool
+	// DiscardPosted lets Fresh start over although clients have posted records to an earlier run, which had their only
+	// copy. See package httpsource.
+	DiscardPosted bool
 	// Refill names external states whose tables are overwritten with the store's rows at the start.
 	Refill []string
 	// AcceptZoneRules lets a pipeline from a file continue although the rules of a time zone have changed, and some of its

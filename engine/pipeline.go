@@ -379,6 +379,9 @@ func (p *Pipeline) compilePlan() (*plan.Plan, error) {
 	for i, s := range sources {
 		at[s] = i
 		s.plan.OnBad = p.onBad
+		if s.plan.Posted != nil && !p.policySet && p.onBad == plan.Stop { // one client must not stop the pipeline
+			s.plan.OnBad = plan.Skip
+		}
 		pl.Sources = append(pl.Sources, s.plan)
 	}
 	p.noteStored()

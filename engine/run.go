@@ -73,8 +73,9 @@ func Start(ctx context.Context, p *Pipeline, o Options) (*Handle, error) {
 		Plan: pl, Dir: filepath.Join(o.DataDir, pl.Name), Build: Build(), Memory: memory, TuneStore: o.store,
 		Logger: o.Logger, UntilCaughtUp: o.UntilCaughtUp, Procs: o.Procs, CheckDeterminism: o.CheckDeterminism,
 		Drain: o.Drain, Grace: o.Grace, Standby: o.Standby, Worker: o.Worker, Revision: o.Revision, AcceptZoneRules: o.AcceptZoneRules,
-		Delivery:  exec.Delivery{Fresh: o.Fresh, Refill: o.Refill, ApproveOverwrite: o.ApproveOverwrite},
-		AfterOpen: o.AfterOpen, BeforeClose: o.BeforeClose, Registerer: o.Registerer, Observer: o.Observer,
+		DiscardPosted: o.DiscardPosted,
+		Delivery:      exec.Delivery{Fresh: o.Fresh, Refill: o.Refill, ApproveOverwrite: o.ApproveOverwrite},
+		AfterOpen:     o.AfterOpen, BeforeClose: o.BeforeClose, Registerer: o.Registerer, Observer: o.Observer,
 	}
 	if cfg.Skips, err = exec.ParseSkips(pl, o.SkipRecords); err != nil {
 		return nil, err

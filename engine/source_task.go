@@ -63,14 +63,34 @@ func (t *sourceTask) Begin(tc *plan.TaskContext) error {
 	return t.start(tc)
 }
 
-func (t *sourceTask) Process(c *batch.Chunk) error {
-	if !t.header || !slices.Equal(t.fields, c.Fields) {
-		t.fields, t.header = slices.Clone(c.Fields), true
-		if err := beginDecoding(t.dec, t.fields); err != nil {
-			t.header = false
-			return batch.NewError(batch.Permanent, batch.CodeBadRecord, "decode", err, batch.RemedyOf(err)).
-				At(t.rc.tc.Partition, batch.NoOffset)
+// readHeader passes the fields of a chunk to the decoder, if they have changed.
+func (t *sourceTask) readHeader(c *batch.Chunk) error {
+	if t.header && slices.Equal(t.fields, c.Fields) {
+		return nil
+	}
+	t.fields = slices.Clone(c.Fields)
+	err := beginDecoding(t.dec, t.fields)
+	t.header = err == nil
+	return err
+}
+
+// CheckRecords implements plan.RecordChecker.
+func (t *sourceTask) CheckRecords(c *batch.Chunk) error {
+	if err := t.readHeader(c); err != nil {
+		return plan.UndecodableAt(batch.NoOffset, err)
+	}
+	for i := range c.Records {
+		if err := decodeCarefully(func() error { return t.decode(&c.Records[i]) }); err != nil {
+			return plan.UndecodableAt(c.Records[i].Offset, err)
 		}
+	}
+	return nil
+}
+
+func (t *sourceTask) Process(c *batch.Chunk) error {
+	if err := t.readHeader(c); err != nil {
+		return batch.NewError(batch.Permanent, batch.CodeBadRecord, "decode", err, batch.RemedyOf(err)).
+			At(t.rc.tc.Partition, batch.NoOffset)
 	}
 	rc := &t.rc
 	for i := range c.Records {

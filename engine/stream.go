@@ -8,6 +8,7 @@ import (
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/posting"
 	"github.com/tridentd/tridentd/internal/change/plantext"
 	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/txstate"
@@ -123,6 +124,9 @@ func (p *Pipeline) addSource(
 		def.plan.Survey = func(ctx context.Context, env plan.Env, q emitter.SurveyQuery) ([]emitter.Survey, error) {
 			return ss.Survey(ctx, id, framing, env, q)
 		}
+	}
+	if s, ok := src.(posting.Source); ok {
+		def.plan.Posted = s.Posting()
 	}
 	if f, ok := src.(emitter.Finite); ok {
 		def.plan.IsFinite = f.IsFinite()

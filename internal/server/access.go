@@ -37,6 +37,8 @@ func (r Role) String() string { return [...]string{"none", "reader", "operator",
 type Access struct {
 	// TokenFile holds the bearer tokens of operators and ReadTokenFile those of readers, one per line.
 	TokenFile, ReadTokenFile string
+	// PostTokenFile holds the tokens that can only post records.
+	PostTokenFile string
 	// AllowLocalUsers makes all loopback clients readers. It excludes tokens.
 	AllowLocalUsers bool
 	// CertFile and KeyFile are PEM files that turn TLS on. With ClientCAFile, clients also need a certificate.
@@ -53,7 +55,9 @@ type Access struct {
 }
 
 // hasConfiguredTokens reports whether the user has passed a token file. The server's own token does not count.
-func (a *Access) hasConfiguredTokens() bool { return a.TokenFile != "" || a.ReadTokenFile != "" }
+func (a *Access) hasConfiguredTokens() bool {
+	return a.TokenFile != "" || a.ReadTokenFile != "" || a.PostTokenFile != ""
+}
 
 // check validates the combination of settings.
 func (a *Access) check() error {
@@ -91,6 +95,7 @@ func misconfigured(cause, remedy string) error {
 type guard struct {
 	Access
 	operators, readers *tokenFile
+	posters            *tokenFile
 	certificates       *certificates // nil without TLS
 	ownTokenFile       string        // the path of readers, if the server has made that file
 }
@@ -115,6 +120,12 @@ func newGuard(a *Access, log hclog.Logger) (g *guard, err error) {
 	}
 	if slices.ContainsFunc(g.readers.digests(), g.operators.accepts) {
 		return nil, misconfigured("a reader's token is also an operator's", "put different tokens in the two files")
+	}
+	if g.posters, err = openTokenFile(g.PostTokenFile, log); err != nil {
+		return nil, err
+	}
+	if slices.ContainsFunc(append(g.readers.digests(), g.operators.digests()...), g.posters.accepts) {
+		return nil, misconfigured("a token for posting is also a reader's or an operator's", "put different tokens in each file")
 	}
 	if g.CertFile != "" {
 		g.certificates, err = openCertificates(&g.Access, log)

@@ -40,6 +40,11 @@ func (g *guard) checkLocal(r *http.Request) error {
 	if g.AllowLocalUsers {
 		return nil
 	}
+	return checkOwnUser(r)
+}
+
+// checkOwnUser returns an error unless a local request comes from the process's user, or from root.
+func checkOwnUser(r *http.Request) error {
 	if check, ok := r.Context().Value(userCheck{}).(func() error); ok {
 		return check()
 	}

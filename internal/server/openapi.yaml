@@ -634,6 +634,35 @@ paths:
                   absent: {type: array, items: {type: array, items: {type: string}}, description: The keys that had no row}
                   views: {type: array, items: {type: string}, description: The other views and sinks that use the same groups}
         default: {$ref: "#/components/responses/Error"}
+  /api/v1/sources/{name}:
+    post:
+      summary: Post records to a source with the connector http
+      description: >-
+        Returns once all records are durable. A request is taken whole or not at all. It needs a token for posting, or an
+        operator's. Without token files, only the pipeline's own user may post. After 429 or 503, wait as Retry-After says.
+      x-role: none
+      parameters:
+        - {name: name, in: path, required: true, schema: {type: string}}
+        - {name: Idempotency-Key, in: header, description: A request that repeats an accepted key within 24 hours adds nothing, schema: {type: string}}
+        - {name: Content-Encoding, in: header, schema: {type: string, enum: [gzip, identity]}}
+      requestBody:
+        required: true
+        content:
+          application/json: {schema: {description: "An object, or an array of objects"}}
+          application/x-ndjson: {schema: {type: string}}
+          text/csv: {schema: {type: string}}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [records, repeated]
+                properties:
+                  records: {type: integer}
+                  repeated: {type: boolean, description: An earlier request with the same key has brought the records}
+        default: {$ref: "#/components/responses/Error"}
   /api/v1/resync:
     post:
       summary: Copy tables from PostgreSQL again

@@ -77,6 +77,8 @@ func (s *Server) routes() []route {
 		{"POST /api/v1/sql", RoleReader, s.budgeted(needs(s, s.sql))},
 		{"GET /api/v1/sql/rows", RoleReader, s.budgeted(answer(s, c.sql, firstRows))},
 
+		{"POST /api/v1/sources/{name}", RoleNone, s.post}, // it checks the right to post itself
+
 		{"GET /api/v1/verify", RoleReader, answer(s, c.light, verification)},
 		{"POST /api/v1/verify", RoleReader, answer(s, c.light, s.startVerifying)},
 		{"DELETE /api/v1/verify", RoleReader, answer(s, c.light, s.cancelVerifying)},
@@ -258,6 +260,7 @@ const routeList = `tridentd
 /api/v1/queries        its queries
 /api/v1/queries/NAME   the result of one; ?ARGUMENT=VALUE&…
 /api/v1/sql            the result of a SELECT over the states; ?q=…
+/api/v1/sources/NAME   POST records to a source with the connector http
 /api/v1/ledger         committed batches; ?from=N&to=M
 /api/v1/positions      committed offsets
 /api/v1/openapi.yaml   all routes

@@ -65,7 +65,7 @@ func (s *Store) takeSample(ctx context.Context, source *plan.Source) sample {
 
 // canSample reports whether a source reads files or topics.
 func canSample(source *plan.Source) bool {
-	return source.ReadsFiles || source.Exporter != nil && source.Survey != nil
+	return source.ReadsFiles && source.Survey != nil || source.Exporter != nil && source.Survey != nil
 }
 
 func (s *Store) readSample(ctx context.Context, source *plan.Source) (all []object, _ error) {

@@ -90,12 +90,13 @@ func fileSequenceSettings() []connector.Setting {
 
 // NewFileSource constructs a file source from the settings of a source or of a static table.
 func NewFileSource(v connector.Value) (file.Source, error) {
-	format := file.Format{
-		Compression: v.Get("compression").Text, Encoding: v.Get("encoding").Text, LineEnd: v.Get("line_end").Text,
-		Separator: v.Get("separator").Text, HeaderLine: int(v.Get("header_line").Int), Decimal: v.Get("decimal").Text,
-		Spaces: v.Get("spaces").Text, BlankRows: v.Get("blank_rows").Text, Layout: v.Get("layout").Text,
-		Quotes: v.Get("quotes").Text, Escape: v.Get("escape").Text,
-	}
+	format := csvFormat(v)
+	format.Compression = v.Get("compression").Text
+	format.Encoding = v.Get("encoding").Text
+	format.LineEnd = v.Get("line_end").Text
+	format.HeaderLine = int(v.Get("header_line").Int)
+	format.BlankRows = v.Get("blank_rows").Text
+	format.Layout = v.Get("layout").Text
 	src := file.Paths(v.Get("paths").Texts()...).WithFormat(format).WithColumns(v.Get("columns").Texts()...)
 	switch v.Get("order").Text {
 	case "name":
@@ -115,13 +116,25 @@ func NewFileSource(v connector.Value) (file.Source, error) {
 	if follow := v.Get("follow"); follow.Set {
 		src = src.Follow(follow.Bool)
 	}
-	err := src.Validate()
+	return src, locateFileError(v, src.Validate())
+}
+
+// csvFormat reads the settings of CSVSettings.
+func csvFormat(v connector.Value) file.Format {
+	return file.Format{
+		Separator: v.Get("separator").Text, Quotes: v.Get("quotes").Text, Escape: v.Get("escape").Text,
+		Decimal: v.Get("decimal").Text, Spaces: v.Get("spaces").Text,
+	}
+}
+
+// locateFileError gives an error of file.Source.Validate the position of its setting. It returns nil for nil.
+func locateFileError(v connector.Value, err error) error {
 	if e, ok := errors.AsType[*file.SettingError](err); ok {
-		return src, v.Get(e.Setting).Errorf("", "%v", e)
+		return v.Get(e.Setting).Errorf("", "%v", e)
 	}
-	if err != nil {
-		msg, hint := diag.MessageAndHint(err)
-		return src, v.Get("paths").Errorf(hint, "%s", msg)
+	if err == nil {
+		return nil
 	}
-	return src, nil
+	msg, hint := diag.MessageAndHint(err)
+	return v.Get("paths").Errorf(hint, "%s", msg)
 }

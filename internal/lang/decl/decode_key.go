@@ -43,6 +43,8 @@ func (b *reader) readKeySchema(s *Source, dir string) {
 	case d == nil:
 	case s.ReadsFiles():
 		b.Add(d.at, "remove decode_key", "%s: the records of files have no keys", phrase.Source(s.Name))
+	case s.TakesPosts():
+		b.Add(d.at, "remove decode_key", "%s: posted records have no keys", phrase.Source(s.Name))
 	case d.Kind == "csv":
 		b.readCSVKey(&s.Decode)
 	case d.Kind == "avro" || d.Kind == "protobuf":

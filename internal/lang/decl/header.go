@@ -44,9 +44,12 @@ type ColumnSpelling struct {
 func (d *Declaration) readHeaders(dir string, src []byte, spelling *ColumnSpelling) {
 	var inputs []fileInput
 	for _, s := range d.Sources {
-		if s.connector == "file" {
-			what := phrase.Source(s.Name).Spell(d.speller)
-			inputs = append(inputs, fileInput{what, s.Settings, &s.Decode, nil, &s.Header, s.Named})
+		in := fileInput{phrase.Source(s.Name).Spell(d.speller), s.Settings, &s.Decode, nil, &s.Header, s.Named}
+		switch {
+		case s.connector == "file":
+			inputs = append(inputs, in)
+		case s.TakesPosts():
+			s.Decode.content = in.content()
 		}
 	}
 	for _, s := range d.Statics {
@@ -181,6 +184,9 @@ func (d *Declaration) sample(in fileInput, dir string) []file.Sample {
 
 // ReadsFiles reports whether a source reads files, by their paths or as an Iceberg table.
 func (s *Source) ReadsFiles() bool { return s.connector == "file" || s.connector == "iceberg" }
+
+// TakesPosts reports whether clients post the source's records.
+func (s *Source) TakesPosts() bool { return s.connector == "http" }
 
 // ReadsTopics reports whether the source reads from Kafka.
 func (s *Source) ReadsTopics() bool { return s.connector == "kafka" }

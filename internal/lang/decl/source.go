@@ -120,6 +120,11 @@ func (b *reader) source(name string, n *setting.Node) *Source {
 		s.FailsViews = own.Str() == FailView
 	}
 	s.connector, s.Settings = n.Operator()
+	isPolicyStated := n.Has("on_bad_record") || b.d.Settings.Get("on_bad_record").Str() == "stop"
+	if s.TakesPosts() && s.OnBad == plan.Stop && !isPolicyStated { // one client must not stop the pipeline
+		s.OnBad = plan.Skip
+		s.FailsViews = false
+	}
 	s.Load = n.Get("load").Str() == "first"
 	s.alongside = n.Get("load").Str() == "alongside"
 	s.Decode = b.decode(n, phrase.Source(name).Spell(b.Speller))
@@ -127,6 +132,9 @@ func (b *reader) source(name string, n *setting.Node) *Source {
 	case traits.Replicates:
 		b.readReplicated(s, n)
 		return s
+	case d != nil && s.TakesPosts() && s.Decode.Kind != "json" && s.Decode.Kind != "csv":
+		b.Advise(d.At, phrase.Decode("json", "csv"), "posted records cannot have the format %s", s.Decode.Kind)
+		s.Decode.Kind = "json"
 	case d != nil && s.Decode.Kind == "csv" && s.connector != "":
 		b.readCSVRecords(s, d, traits.CSV)
 	case d != nil && s.Decode.Kind == Serialized && s.connector == "file":

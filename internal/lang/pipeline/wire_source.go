@@ -6,6 +6,7 @@ import (
 
 	"github.com/tridentd/tridentd/doctor"
 	"github.com/tridentd/tridentd/emitter"
+	"github.com/tridentd/tridentd/internal/base/posting"
 	"github.com/tridentd/tridentd/internal/format/debezium"
 	"github.com/tridentd/tridentd/internal/lang/decl"
 	"github.com/tridentd/tridentd/internal/op/cdc"
@@ -34,7 +35,7 @@ func (p *Pipeline) wireSource(s *decl.Source) plan.Source {
 	src.Time = s.Time
 	src.LoadFirst = s.LoadsFirst()
 	src.Partitioned = s.Partitioned()
-	src.ReadsFiles = s.ReadsFiles()
+	src.ReadsFiles = s.ReadsFiles() || s.TakesPosts()
 	src.OptionalColumns = s.Settings.Get("optional_columns").Texts()
 	src.Received = receivedOf(s)
 	src.Check = s.Decode.CheckRegistries(src.Check)
@@ -46,7 +47,7 @@ func (p *Pipeline) wireSource(s *decl.Source) plan.Source {
 
 // planSource builds a plan.Source from a connector, including the optional interfaces that the connector implements.
 func (p *Pipeline) planSource(id string, in decl.Input, framing emitter.Framing) plan.Source {
-	out := plan.Source{ID: id, Mirrored: in.Mirrored, Check: p.checkOf(in.Source)}
+	out := plan.Source{ID: id, Framing: framing, Mirrored: in.Mirrored, Check: p.checkOf(in.Source)}
 	out.Open = func(env plan.Env) (emitter.Emitter, error) { return in.Source.Open(id, framing, p.inDir(env)) }
 	if s, ok := in.Source.(decl.MirroredSource); ok && len(in.Mirrored) > 0 {
 		out.Mirror = func(env plan.Env) (txstate.Mirror, error) { return s.Mirror(p.Decl.Name, id, p.inDir(env)) }
@@ -60,6 +61,9 @@ func (p *Pipeline) planSource(id string, in decl.Input, framing emitter.Framing)
 		out.Survey = func(ctx context.Context, env plan.Env, q emitter.SurveyQuery) ([]emitter.Survey, error) {
 			return s.Survey(ctx, id, framing, p.inDir(env), q)
 		}
+	}
+	if s, ok := in.Source.(posting.Source); ok {
+		out.Posted = s.Posting()
 	}
 	if s, ok := in.Source.(emitter.Finite); ok {
 		out.IsFinite = s.IsFinite()

@@ -22,7 +22,8 @@ const (
 // needsTombstoneKeys reports whether a table can get tombstones, and has a primary key with fields of their missing
 // value and nothing of the record's key.
 func needsTombstoneKeys(t *sqlfile.Table, connector, format string) bool {
-	if connector == "file" || connector == "iceberg" || connector == "postgres" || format == "debezium" || format == "string" || format == "bytes" {
+	hasNoKeys := slices.Contains([]string{"file", "iceberg", "http", "postgres"}, connector)
+	if hasNoKeys || format == "debezium" || format == "string" || format == "bytes" {
 		return false
 	}
 	inValue := func(column string) bool { return !catalog.IsProperty(column) }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tridentd/tridentd/internal/base/posting"
 	"github.com/tridentd/tridentd/internal/operate/datadir"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/internal/server"
@@ -35,6 +36,11 @@ func (b *Backend) Resync(ctx context.Context, tables []string) ([]string, error)
 // DeleteKeys serves the route that deletes keys from a state.
 func (b *Backend) DeleteKeys(ctx context.Context, state string, d server.KeyDeletion) (server.DeletedKeys, error) {
 	return b.run.DeleteKeys(ctx, state, d)
+}
+
+// Post stores the records that a client has posted.
+func (b *Backend) Post(ctx context.Context, r posting.Request) (posting.Receipt, error) {
+	return b.run.Post(ctx, r)
 }
 
 // CompareTables implements server.TableComparer.

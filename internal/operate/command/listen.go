@@ -24,6 +24,7 @@ func (f *listenFlags) add(cmd *cobra.Command) {
 	flags.StringVar(&f.postgres, "pg-listen", "", "address for PostgreSQL's clients, or off; other than loopback it needs "+
 		"a token and TLS (default "+server.DefaultPostgresListen+", or the next free port; off with --listen)")
 	flags.StringVar(&a.TokenFile, "token-file", "", "file with the tokens of operators, one per line")
+	flags.StringVar(&a.PostTokenFile, "post-token-file", "", "file with the tokens that can only post records, one per line")
 	flags.StringVar(&a.ReadTokenFile, "read-token-file", "", "file with the tokens of readers, one per line")
 	flags.BoolVar(&a.AllowLocalUsers, "allow-local-users", false,
 		"without a token, let all users of this machine read, and not only you and root")

@@ -20,6 +20,7 @@ import (
 	"github.com/tridentd/tridentd/internal/operate/sdnotify"
 	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/internal/server"
+	"github.com/tridentd/tridentd/pebblestate"
 )
 
 // Runner runs a pipeline with its HTTP interface, progress display and signal handling. Flags set its fields.
@@ -50,7 +51,9 @@ type Runner struct {
 	latest    string // --latest-revision
 	watch     bool
 	startOver bool
-	follower  *follower // nil unless the pipeline is read from a file
+
+	discardPosted bool
+	follower      *follower // nil unless the pipeline is read from a file
 }
 
 func runCommand(a *app) *cobra.Command {
@@ -83,6 +86,8 @@ func runCommand(a *app) *cobra.Command {
 	}
 	a.dataFlag(cmd, &r.data)
 	r.AddFlags(cmd, "info")
+	cmd.Flags().BoolVar(&r.discardPosted, "discard-posted", false,
+		"with --start-over or --fresh, accept the loss of the records that were posted to the pipeline")
 	cmd.Flags().BoolVar(&r.startOver, "start-over", false,
 		"move the stored results aside, and compute them again from what the sources still hold; implies --fresh")
 	withVariables(cmd, func() {
@@ -166,6 +171,9 @@ func (r *Runner) Check() error {
 	if r.latest != "" && r.revision == "" {
 		return cmdline.UsageErrorf("--latest-revision needs --revision")
 	}
+	if r.discardPosted && !r.startOver && !r.fresh {
+		return cmdline.UsageErrorf("--discard-posted needs --start-over or --fresh")
+	}
 	if r.startOver && r.standby {
 		return cmdline.UsageErrorf("--start-over cannot be used with --standby: stop all replicas, and start one without it")
 	}
@@ -240,8 +248,10 @@ func (r *Runner) runOnce(
 	}
 	log := cmp.Or(quiet, r.logger(logs))
 	s.log.Store(&log)
+	// StartOver examines the posted records of a store. Without one, the run examines the savepoints and mirrors.
+	discardsPosted := r.discardPosted || r.startOver && pebblestate.Present(t.Dir)
 	if r.startOver {
-		if err := t.Restoring(ctx, func() error { return datadir.StartOver(ctx, t) }); err != nil {
+		if err := t.Restoring(ctx, func() error { return datadir.StartOver(ctx, t, r.discardPosted) }); err != nil {
 			return nil, err
 		}
 	}
@@ -253,7 +263,7 @@ func (r *Runner) runOnce(
 		Fresh: r.fresh || r.startOver, Refill: r.refill, ApproveOverwrite: r.approveOverwrite, SkipRecords: r.skips,
 		Standby: r.standby, Worker: r.Worker, Revision: r.revision, Registerer: reg, Observer: obs,
 		Drain: r.drain, Grace: grace, LatestRevision: r.latest, AcceptZoneRules: r.newZones,
-		AfterOpen: door.BeginReads, BeforeClose: door.EndReads,
+		DiscardPosted: discardsPosted, AfterOpen: door.BeginReads, BeforeClose: door.EndReads,
 	})
 	started()
 	if err != nil {

@@ -45,6 +45,7 @@ func savepointRestore(a *app) *cobra.Command {
 	f.add(a, cmd)
 	cmd.Flags().BoolVar(&o.Replace, "replace", false, "move the present data directory aside")
 	cmd.Flags().BoolVar(&o.OtherStore, "other-store", false, "allow a savepoint that was taken from a different store of this pipeline")
+	cmd.Flags().BoolVar(&o.DiscardPosted, "discard-posted", false, "accept the loss of the records that were posted after the savepoint")
 	cmd.Flags().BoolVar(&o.AnySinks, "any-sinks", false, "restore even if the sinks do not match the savepoint; run may then refuse to start")
 	cmd.Flags().Var(&to, "to-txid", "rerun the batches after the savepoint, up to this txid")
 	timeoutFlag(cmd, &o.Timeout)

@@ -38,6 +38,8 @@ type RestoreOptions struct {
 	OtherStore bool
 	// AnySinks allows a store that disagrees with what the sinks hold. A run of it may be refused.
 	AnySinks bool
+	// DiscardPosted allows a store that lacks posted records which the replaced one has acknowledged.
+	DiscardPosted bool
 	// Timeout bounds the queries to the sinks.
 	Timeout time.Duration
 }
@@ -126,6 +128,9 @@ func (r *restore) build(ctx context.Context, dir string) (err error) {
 			return cmdline.UsageIfConfiguration(err)
 		}
 	}
+	if err := r.keepPosted(ctx, dir); err != nil {
+		return err
+	}
 	var old txstate.Snapshot
 	if r.swap.Held() != nil {
 		old = headOf(ctx, r.Dir, r.swap.Held())
@@ -177,9 +182,12 @@ func (r *restore) rollForward(ctx context.Context, dir string, to batch.Txid) er
 	if err != nil {
 		return err
 	}
-	replicates := len(r.Plan.ReceivedByServer()) > 0 || r.Plan.Following.Views != nil
+	keepsInput := len(r.Plan.ReceivedByServer()) > 0 || r.Plan.Following.Views != nil || r.Plan.TakesPosts()
 	err = withSnapshot(db, func(old *pebblestate.Snapshot) error {
-		if err := pebblestate.CopyOutboxes(ctx, restored, old); err != nil || !replicates {
+		if err := pebblestate.CopyOutboxes(ctx, restored, old); err != nil || !keepsInput {
+			return err
+		}
+		if err := inbox.BeginPostsOf(ctx, restored, old); err != nil {
 			return err
 		}
 		return pebblestate.CopyInput(ctx, restored, old)

@@ -18,13 +18,18 @@ const discardedSuffix = ".discarded-"
 
 // StartOver moves the store of a stopped pipeline aside, so that a run with engine.Options.Fresh begins with nothing. It
 // deletes no rows, but drops the pipeline's replication slot. With a journal it leaves an empty store, and
-// must be called inside Target.Restoring.
-func StartOver(ctx context.Context, t *Target) (err error) {
+// must be called inside Target.Restoring. It refuses to discard posted records, unless discardsPosted is true.
+func StartOver(ctx context.Context, t *Target, discardsPosted bool) (err error) {
 	if t.Plan.Cluster != nil {
 		return cmdline.UsageErrorf("--start-over is not for a cluster, whose workers all have rows: give the pipeline a new name instead")
 	}
 	if err := t.refuseRunning(ctx); err != nil {
 		return err
+	}
+	if !discardsPosted {
+		if err := checkStartOver(ctx, t); err != nil {
+			return err
+		}
 	}
 	t = new(*t) // the run that follows must not begin with this import
 	t.takeStoredImport(ctx)

@@ -38,6 +38,7 @@ type Config struct {
 	exec.Delivery    // Deliver is always set
 	Skips            []exec.Skip
 	AcceptZoneRules  bool
+	DiscardPosted    bool
 	Standby          bool
 	Worker, Revision string
 	AfterOpen        func()

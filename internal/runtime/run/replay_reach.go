@@ -25,7 +25,7 @@ func (s *Supervisor) heldInput() heldInput {
 	}
 	inStore := map[string]bool{} // the store keeps the input of these sources as long as the ledger
 	for _, source := range t.plan.Sources {
-		inStore[source.ID] = source.Received != nil
+		inStore[source.ID] = source.Received != nil || source.Posted != nil
 	}
 	return func(p batch.Partition) int64 {
 		switch start, exists := starts[p]; {

@@ -61,6 +61,8 @@ type Supervisor struct {
 	drift     driftCache
 	// baseline is the stored version that the run has seen first, until the store takes the run's own version.
 	baseline atomic.Pointer[storedVersion]
+	// postedBytes counts the bytes of the bodies of all running posts.
+	postedBytes atomic.Int64
 }
 
 // newSupervisor returns a supervisor that has opened nothing yet.

@@ -160,3 +160,10 @@ func (p *Process) Gauge(name string) float64 {
 	p.T.Fatalf("no metric %s in\n%s", name, body)
 	return 0
 }
+
+// Kill ends the process at once, and waits for that.
+func (p *Process) Kill() {
+	p.T.Helper()
+	p.Signal(os.Kill)
+	<-p.Done
+}

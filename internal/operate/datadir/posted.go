@@ -1,0 +1,99 @@
+package datadir
+
+import (
+	"context"
+
+	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/cmdline"
+	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/runtime/inbox"
+	"github.com/tridentd/tridentd/pebblestate"
+)
+
+// The store has the only copy of the records that clients have posted. So replacing it needs the user's decision if it has
+// acknowledged records that its successor lacks.
+
+// postedCounts is the result of inbox.CountPosted.
+type postedCounts map[string]int64
+
+func countPosted(ctx context.Context, db *pebblestate.DB) (counts postedCounts, err error) {
+	err = withSnapshot(db, func(snap *pebblestate.Snapshot) (err error) {
+		counts, err = inbox.CountPosted(ctx, snap)
+		return err
+	})
+	return counts, err
+}
+
+// beyond returns how many of the records another store lacks.
+func (c postedCounts) beyond(other postedCounts) (records int64) {
+	for log, n := range c { // order: a sum
+		records += max(n-other[log], 0)
+	}
+	return records
+}
+
+func discardError(records int64, remedy phrase.Phrase) error {
+	cause := phrase.Errorf("this would discard the posted records that the store has acknowledged, of which there may be no other copy")
+	if records > 0 {
+		cause = phrase.Errorf("this would discard %s that clients have posted, of which there may be no other copy", phrase.Records(records))
+	}
+	return cmdline.UsageError(phrase.NewError(batch.Permanent, batch.CodeConfiguration, "", cause, remedy))
+}
+
+// checkStartOver refuses to move a store aside that has acknowledged posted records. A journal may have more of them than
+// the local store, and one that cannot be read may have any.
+func checkStartOver(ctx context.Context, t *Target) error {
+	var counts postedCounts
+	isKnown := t.Plan.Journal == nil
+	if pebblestate.Present(t.Dir) {
+		db, err := pebblestate.Open(ctx, pebblestate.Options{Dir: t.Dir, ReadOnly: true, CacheBytes: offlineCache})
+		if err == nil {
+			counts, err = countPosted(ctx, db)
+			_ = db.Close() // nothing was written
+		}
+		isKnown = isKnown && err == nil
+	}
+	records := counts.beyond(nil)
+	if records == 0 && (isKnown || !t.Plan.TakesPosts()) {
+		return nil
+	}
+	return discardError(records, phrase.Of("to start over without them, also pass %s", cmdline.DiscardPosted))
+}
+
+// keepPosted refuses the restored store in dir if it lacks posted records of the store that it replaces. If it lacks none,
+// it gets that store's idempotency keys, so that a repeated request still adds nothing.
+func (r *restore) keepPosted(ctx context.Context, dir string) error {
+	var old *pebblestate.DB
+	if r.swap.Held() != nil { // a corrupt store must not prevent a restore
+		old, _ = pebblestate.Open(ctx, pebblestate.Options{Dir: r.Dir, ReadOnly: true, CacheBytes: offlineCache, Lock: r.swap.Held()})
+	}
+	var had postedCounts
+	if old != nil {
+		defer old.Close() //nolint:errcheck // nothing was written
+		had, _ = countPosted(ctx, old)
+	}
+	isUnknown := r.Plan.Journal != nil || had == nil && r.swap.Held() != nil
+	if isUnknown && r.Plan.TakesPosts() && !r.o.DiscardPosted {
+		return discardError(0, phrase.Of("to accept the loss of any that the restored store lacks, pass %s", cmdline.DiscardPosted))
+	}
+	if len(had) == 0 {
+		return nil
+	}
+	restored, err := r.open(ctx, dir)
+	if err != nil {
+		return err
+	}
+	defer restored.Close() //nolint:errcheck // its writes are synced
+	has, err := countPosted(ctx, restored)
+	switch lost := had.beyond(has); {
+	case err != nil:
+		return err
+	case lost == 0:
+		return withSnapshot(old, func(snap *pebblestate.Snapshot) error { return pebblestate.CopyInputKeys(ctx, restored, snap) })
+	case !r.o.DiscardPosted:
+		_, last := old.Ledger()
+		return discardError(lost, phrase.Of("to keep those that have been processed, restore with %s; to accept the loss, pass %s",
+			cmdline.ToTxid.Set(last), cmdline.DiscardPosted))
+	}
+	return nil
+}
