@@ -224,6 +224,8 @@ func (to ResetTo) move(s *emitter.Survey, saved []txstate.SavedPosition, committ
 		m.Again = max(0, end-m.To)
 		m.Assumed = m.To - s.Start
 		m.Note = "it was deleted and recreated or is in another cluster: these are offsets of the new one"
+	case to.Kind == AtOffset && m.To == m.From && s.Invalid != nil:
+		m.Note = "it has changed, and its records before this offset count as read"
 	case to.Kind == AtOffset && m.To == m.From && epoch != batch.NoEpoch:
 		m.Note = "earlier offsets are no longer checked for truncation"
 	case m.To > m.From:
