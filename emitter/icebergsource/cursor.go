@@ -1,22 +1,24 @@
 package icebergsource
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/iceberg-go"
 	"github.com/apache/iceberg-go/table"
 
 	"github.com/tridentd/tridentd/batch"
 )
 
 const (
-	// blockRows is the number of rows that are decoded at a time.
-	blockRows = 2048
-	// openFiles is the number of a group's files that are decoded at once.
-	openFiles = 2
+	// A block has up to blockRows rows, and only as many as take about blockFileBytes in their file.
+	blockRows      = 2048
+	blockFileBytes = 1 << 20
 )
 
 // block is the immutable records of some offsets in a span. The records take the first offsets.
@@ -62,37 +64,70 @@ func (b *block) yield(ctx context.Context, r batch.Range, c *batch.Chunk, yield 
 // goroutine at a time may use it.
 type cursor struct {
 	table *lakeTable
-	last  *block // nil unless blocks are being read
-	next  func() (*block, error, bool)
-	stop  func()
+	// keepBytes is the memory for earlier blocks. They serve the ranges that a replay reads out of order.
+	keepBytes int64
+
+	blocks []*block // the latest ones, in order
+	next   func() (*block, error, bool)
+	stop   func()
+	cancel context.CancelFunc
 }
 
-// blockAt returns the block that has an offset of a span. ctx must last as long as the cursor.
+// blockAt returns the block that has an offset of a span.
 func (c *cursor) blockAt(ctx context.Context, s span, offset int64) (*block, error) {
-	canContinue := c.last != nil && c.last.span == s && c.last.start <= offset && offset-c.last.end < groupRows
-	if !canContinue {
-		c.close()
-		c.next, c.stop = iter.Pull2(c.table.blocks(ctx, s, offset))
+	if !c.canReach(s, offset) {
+		c.open(s, offset)
 	}
-	for c.last == nil || c.last.end <= offset {
+	detach := context.AfterFunc(ctx, c.cancel)
+	defer detach()
+	for len(c.blocks) == 0 || c.blocks[len(c.blocks)-1].end <= offset {
 		b, err, ok := c.next()
 		if !ok {
-			err = c.table.gone(fmt.Errorf("the offset %d is not in the snapshot %d", offset, s.Snapshot))
+			err = c.table.unreplayable(fmt.Errorf("the offset %d is not in the snapshot %d", offset, s.Snapshot))
 		}
 		if err != nil {
 			c.close()
-			return nil, err
+			return nil, cmp.Or(context.Cause(ctx), err)
 		}
-		c.last = b
+		c.add(b)
 	}
-	return c.last, nil
+	if !detach() { // the reader has been canceled, so no later call may continue with it
+		c.close()
+		return nil, context.Cause(ctx)
+	}
+	return c.blocks[slices.IndexFunc(c.blocks, func(b *block) bool { return offset < b.end })], nil
+}
+
+// canReach reports whether the cursor has an offset, or gets there sooner than a new one.
+func (c *cursor) canReach(s span, offset int64) bool {
+	if len(c.blocks) == 0 || c.blocks[0].span != s {
+		return false
+	}
+	return c.blocks[0].start <= offset && offset-c.blocks[len(c.blocks)-1].end < groupRows
+}
+
+func (c *cursor) open(s span, offset int64) {
+	c.close()
+	ctx, cancel := context.WithCancel(context.Background())
+	c.cancel = cancel
+	c.next, c.stop = iter.Pull2(c.table.blocks(ctx, s, offset))
+}
+
+// add appends a block, and drops the earlier ones for which there is no room.
+func (c *cursor) add(b *block) {
+	first := len(c.blocks)
+	for room := c.keepBytes; first > 0 && c.blocks[first-1].bytes() < room; first-- {
+		room -= c.blocks[first-1].bytes()
+	}
+	c.blocks = append(slices.Delete(c.blocks, 0, first), b)
 }
 
 func (c *cursor) close() {
 	if c.stop != nil {
+		c.cancel()
 		c.stop()
 	}
-	*c = cursor{table: c.table}
+	*c = cursor{table: c.table, keepBytes: c.keepBytes}
 }
 
 // errStopped says that the consumer of blocks wants no more.
@@ -119,6 +154,7 @@ func (t *lakeTable) blocks(ctx context.Context, s span, from int64) iter.Seq2[*b
 type spanReader struct {
 	span   span
 	next   int64 // the start of the next block
+	schema *iceberg.Schema
 	format rowFormat
 	yield  func(*block) bool
 
@@ -130,42 +166,50 @@ func (r *spanReader) readFiles(ctx context.Context, t *lakeTable, from int64) er
 	if err != nil {
 		return err
 	}
-	written := r.span.Names
-	if snap.SchemaID != nil {
-		written = *snap.SchemaID
-	}
-	schema, format, err := t.bind(snap.metadata, r.span.Names, written)
+	r.schema, r.format, err = t.chooseColumns(snap.metadata, r.span, snap.SchemaID)
 	if err != nil {
 		return err
 	}
-	r.format = format
-	files, err := snap.files(ctx, r.span.IsWhole)
+	files, err := snap.files(ctx, r.span.IsFullScan)
 	if err != nil {
 		return err
 	}
 	if rows := rowsOf(files); rows != r.span.Rows {
 		return snap.classify(ctx, fmt.Errorf("its files have %d rows, and had %d", rows, r.span.Rows))
 	}
-	scan := snap.scan(withSchema{snap.metadata, schema},
-		table.WithSelectedFields(format.columns...), table.WithArrowBatchSize(blockRows), table.WithMaxConcurrency(openFiles))
 	for len(files) > 0 {
 		group := firstGroup(files)
 		files = files[len(group):]
 		if end := r.next + rowsOf(group); end <= from {
 			r.next = end
-		} else if err := r.readGroup(ctx, snap, scan, group); err != nil {
+		} else if err := r.readGroup(ctx, snap, group); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (r *spanReader) readGroup(ctx context.Context, snap *snapshot, scan *table.Scan, group []table.FileScanTask) error {
+func (r *spanReader) readGroup(ctx context.Context, snap *snapshot, group []table.FileScanTask) error {
 	if err := snap.checkDeletes(group); err != nil {
 		return err
 	}
 	end := r.next + rowsOf(group)
-	_, batches, err := scan.ReadTasks(ctx, group)
+	for len(group) > 0 {
+		files, defaults := samePartition(snap.metadata, group, &r.format)
+		group = group[len(files):]
+		if err := r.scanFiles(ctx, snap, files, withDefaults(r.schema, defaults)); err != nil {
+			return err
+		}
+	}
+	return r.skipTo(end)
+}
+
+func (r *spanReader) scanFiles(ctx context.Context, snap *snapshot, files []table.FileScanTask, schema *iceberg.Schema) error {
+	// With several files at once, the library buffers without a limit, and reorders rows after a failed read.
+	scan := snap.scan(withSchema{snap.metadata, schema},
+		table.WithSelectedFields(r.format.columns...), table.WithArrowBatchSize(rowsPerBlock(files)), table.WithMaxConcurrency(1))
+	end := r.next + rowsOf(files)
+	_, batches, err := scan.ReadTasks(ctx, files)
 	if err != nil {
 		return snap.classify(ctx, err)
 	}
@@ -183,10 +227,20 @@ func (r *spanReader) readGroup(ctx context.Context, snap *snapshot, scan *table.
 		}
 	}
 	// A failed or canceled read must never pass for deleted rows.
-	if ctx.Err() != nil || snap.storage.Failure() != nil || r.next < end && !hasDeletes(group) {
+	if ctx.Err() != nil || snap.storage.Failure() != nil || r.next < end && !hasDeletes(files) {
 		return snap.classify(ctx, errors.New("a file has fewer rows than its manifest says"))
 	}
-	return r.skipTo(end)
+	return nil
+}
+
+func rowsPerBlock(files []table.FileScanTask) int {
+	rows := int64(blockRows)
+	for _, f := range files {
+		if size := f.File.FileSizeBytes(); size > blockFileBytes {
+			rows = min(rows, max(1, f.File.Count()/(size/blockFileBytes)))
+		}
+	}
+	return int(rows)
 }
 
 func hasDeletes(group []table.FileScanTask) bool {

@@ -39,18 +39,18 @@ type tableEmitter struct {
 	rereading sync.Mutex
 	rereader  cursor
 
-	mu         sync.Mutex // guards the fields below; a leaf
-	isAdmitted bool
-	isStarted  bool
-	spans      []span   // from the one with the committed position on
-	blocks     []*block // consecutive; the last one ends at next
-	acked      int64
-	planned    int64
-	next       int64 // the first offset that has not been read
-	readErr    error // of the last attempt to read at next
-	refreshErr error // of the last examination; if it is permanent, it follows the last span
-	isExamined bool  // the spans are known to have reached the table's current snapshot in this run
-	filling    delay.Linger
+	mu           sync.Mutex // guards the fields below; a leaf
+	isAdmitted   bool
+	isStarted    bool
+	spans        []span   // from the one with the committed position on
+	blocks       []*block // consecutive; the last one ends at next
+	acked        int64
+	planned      int64
+	next         int64 // the first offset that has not been read
+	readErr      error // of the last attempt to read at next
+	refreshErr   error // of the last refresh; a permanent one stays, and is reported after the last span
+	hasRefreshed bool  // a refresh has succeeded in this run
+	filling      delay.Linger
 }
 
 var (
@@ -60,10 +60,11 @@ var (
 
 func newEmitter(id string, t *lakeTable, env emitter.Env) *tableEmitter {
 	e := &tableEmitter{
-		partition: batch.Partition{Source: id, Topic: t.cfg.Table}, table: t, rereader: cursor{table: t},
+		partition: batch.Partition{Source: id, Topic: t.cfg.Table}, table: t,
 		log: env.Logger, budget: cmp.Or(env.Buffer, defaultBuffer),
 		ready: make(chan struct{}, 1), wake: make(chan struct{}, 1), refreshing: make(chan struct{}, 1),
 	}
+	e.rereader = cursor{table: t, keepBytes: e.budget}
 	e.ctx, e.cancel = context.WithCancel(context.Background())
 	return e
 }
@@ -95,9 +96,11 @@ func (e *tableEmitter) Open(ctx context.Context, saved []batch.Position, isNew b
 		return []batch.Position{{Partition: e.partition, Identity: first.identity(), LeaderEpoch: batch.NoEpoch}}, nil
 	}
 	identities := []string{saved[i].Identity}
+	planned := saved[i].Next
 	for _, r := range e.recorded {
 		if r.Partition == e.partition {
 			identities = append(identities, r.Identity)
+			planned = r.End
 		}
 	}
 	for _, identity := range slices.Compact(identities) {
@@ -108,6 +111,8 @@ func (e *tableEmitter) Open(ctx context.Context, saved []batch.Position, isNew b
 		e.spans = append(e.spans, s)
 	}
 	e.Admit(saved)
+	e.planned = planned
+	e.next = planned
 	return nil, nil
 }
 
@@ -236,6 +241,7 @@ func (e *tableEmitter) Read(ctx context.Context, r batch.Range, yield func(*batc
 	if len(held) == 0 || held[0].span != s || held[len(held)-1].end < r.End {
 		return e.reread(ctx, s, r, yield)
 	}
+	e.releaseRereader()
 	chunk := batch.Chunk{Records: make([]batch.Record, 0, min(r.End-r.Start, blockRows))}
 	for _, b := range held {
 		if err := b.yield(ctx, r, &chunk, yield); err != nil {
@@ -249,9 +255,12 @@ func (e *tableEmitter) Read(ctx context.Context, r batch.Range, yield func(*batc
 func (e *tableEmitter) reread(ctx context.Context, s span, r batch.Range, yield func(*batch.Chunk) error) error {
 	e.rereading.Lock()
 	defer e.rereading.Unlock()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(e.ctx, cancel)()
 	var chunk batch.Chunk
 	for offset := r.Start; offset < r.End; {
-		b, err := e.rereader.blockAt(e.ctx, s, offset)
+		b, err := e.rereader.blockAt(ctx, s, offset)
 		if err != nil {
 			return e.located(err, offset)
 		}
@@ -261,6 +270,14 @@ func (e *tableEmitter) reread(ctx context.Context, s span, r batch.Range, yield 
 		offset = b.end
 	}
 	return nil
+}
+
+// releaseRereader frees its files and blocks unless it is in use. A run needs it only for the batches of its recovery.
+func (e *tableEmitter) releaseRereader() {
+	if e.rereading.TryLock() {
+		defer e.rereading.Unlock()
+		e.rereader.close()
+	}
 }
 
 func (e *tableEmitter) Ack(_ batch.Txid, ranges []batch.Range) {
@@ -298,7 +315,7 @@ func (e *tableEmitter) Status() []emitter.Status {
 	}
 	st := emitter.Status{Partition: e.partition, End: e.end(), LogEnd: e.end(), IsUnsorted: true}
 	st.Err = cmp.Or(e.readErr, e.refreshErr)
-	st.AtEnd = e.planned >= st.End && st.Err == nil && (e.isExamined || e.table.isFinite)
+	st.AtEnd = e.planned >= st.End && st.Err == nil && (e.hasRefreshed || e.table.isFinite)
 	st.Dormant = e.table.isFinite && e.acked >= st.End
 	if s, ok := e.spanAt(e.planned - 1); ok {
 		st.FoundEnd = s.End

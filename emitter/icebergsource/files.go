@@ -16,7 +16,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/phrase"
 )
 
-// The files of a span are sorted by their paths, and divided into groups. The rows of a group that are not deleted take its
+// The files of a span are sorted by their sequence numbers and paths, and divided into groups. The rows of a group that are not deleted take its
 // first offsets. The limits of a group therefore belong to the stored format. A group is read with one call of the library,
 // which loads a file of deletes once for all data files of that call.
 const (
@@ -25,16 +25,24 @@ const (
 )
 
 // files returns the sorted data files of a snapshot with their deletes, or only those that it has appended.
-func (s *snapshot) files(ctx context.Context, isWhole bool) (files []table.FileScanTask, err error) {
-	if isWhole {
+func (s *snapshot) files(ctx context.Context, isFullScan bool) (files []table.FileScanTask, err error) {
+	if isFullScan {
 		files, err = s.scan(s.metadata, table.WithSnapshotID(s.SnapshotID)).PlanFiles(ctx)
 	} else {
 		files, err = s.appendedFiles()
 	}
 	slices.SortStableFunc(files, func(a, b table.FileScanTask) int {
-		return cmp.Or(strings.Compare(a.File.FilePath(), b.File.FilePath()), cmp.Compare(a.Start, b.Start))
+		return cmp.Or(cmp.Compare(sequenceOf(a), sequenceOf(b)),
+			strings.Compare(a.File.FilePath(), b.File.FilePath()), cmp.Compare(a.Start, b.Start))
 	})
 	return joinParts(files), s.classify(ctx, err)
+}
+
+func sequenceOf(f table.FileScanTask) int64 {
+	if f.DataSequenceNumber == nil {
+		return 0
+	}
+	return *f.DataSequenceNumber
 }
 
 // joinParts undoes the library's division of large files, which depends on a property of the table. parts is sorted.

@@ -53,18 +53,22 @@ func (e *tableEmitter) refresh(ctx context.Context) error {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if err != nil || e.refreshErr != nil || !e.isExamined {
+	if err != nil || e.refreshErr != nil || !e.hasRefreshed {
 		signal(e.ready)
 	}
 	e.refreshErr = e.located(err, e.spans[len(e.spans)-1].End)
-	e.isExamined = e.isExamined || err == nil
+	e.hasRefreshed = e.hasRefreshed || err == nil
 	return e.refreshErr
 }
 
 func (e *tableEmitter) addSpans(ctx context.Context) error {
 	e.mu.Lock()
 	last := e.spans[len(e.spans)-1]
+	earlier := e.refreshErr
 	e.mu.Unlock()
+	if isPermanent(earlier) { // Ends may have counted it
+		return earlier
+	}
 	later, err := e.table.snapshotsAfter(ctx, last)
 	if err != nil {
 		return err
@@ -87,7 +91,7 @@ func (e *tableEmitter) readAhead() {
 	defer c.close()
 	pauses := delay.Doubling(minRetry, maxRetry)
 	for e.ctx.Err() == nil {
-		s, offset, isDue := e.dueRead()
+		s, offset, isDue := e.nextRead()
 		if !isDue {
 			select {
 			case <-e.wake:
@@ -99,7 +103,7 @@ func (e *tableEmitter) readAhead() {
 		if e.ctx.Err() != nil {
 			return
 		}
-		e.keep(offset, b, err)
+		e.recordRead(offset, b, err)
 		switch {
 		case err == nil && b.end == s.End:
 			c.close() // it holds the list of the snapshot's files
@@ -111,8 +115,8 @@ func (e *tableEmitter) readAhead() {
 	}
 }
 
-// dueRead returns where to read next, if there is more to read and room for it.
-func (e *tableEmitter) dueRead() (_ span, offset int64, isDue bool) {
+// nextRead returns where to read next, if there is more to read and room for it.
+func (e *tableEmitter) nextRead() (_ span, offset int64, isDue bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	s, isUnread := e.spanAt(e.next)
@@ -120,8 +124,8 @@ func (e *tableEmitter) dueRead() (_ span, offset int64, isDue bool) {
 	return s, e.next, isUnread && bytes < e.budget && !isPermanent(e.readErr)
 }
 
-// keep takes the result of a read at an offset.
-func (e *tableEmitter) keep(offset int64, b *block, err error) {
+// recordRead takes the result of a read at an offset.
+func (e *tableEmitter) recordRead(offset int64, b *block, err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if offset != e.next { // Plan has moved elsewhere meanwhile

@@ -2,6 +2,7 @@ package icebergsource
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 
@@ -21,7 +22,11 @@ func (t *lakeTable) firstSpan(ctx context.Context) (span, error) {
 	if err != nil {
 		return span{}, err
 	}
-	empty := span{Table: loaded.Metadata().TableUUID().String(), Names: loaded.Schema().ID}
+	schema, err := json.Marshal(loaded.Schema())
+	if err != nil {
+		return span{}, err
+	}
+	empty := span{Table: loaded.Metadata().TableUUID().String(), FirstSchema: string(schema)}
 	if loaded.CurrentSnapshot() == nil {
 		return empty, nil
 	}
@@ -30,7 +35,7 @@ func (t *lakeTable) firstSpan(ctx context.Context) (span, error) {
 
 // checkColumns checks the declared columns against the metadata from which firstSpan has made a span.
 func (t *lakeTable) checkColumns(first span) error {
-	_, _, err := t.bind(t.latest.Load().Metadata(), first.Names, first.Names)
+	_, _, err := t.chooseColumns(t.latest.Load().Metadata(), first, nil)
 	return err
 }
 
@@ -66,11 +71,21 @@ func (t *lakeTable) snapshotsAfter(ctx context.Context, last span) (later []*tab
 		switch oldest := later[0]; {
 		case oldest.SequenceNumber > last.Sequence+1:
 			return nil, t.diverged(batch.CodeOutOfRange, "has lost snapshots to an expiry before they were read")
-		case oldest.SequenceNumber == last.Sequence+1 && oldest.ParentSnapshotID == nil && loaded.SnapshotByID(last.Snapshot) == nil:
+		case oldest.SequenceNumber <= last.Sequence || oldest.ParentSnapshotID != nil || loaded.SnapshotByID(last.Snapshot) != nil:
+		case hasEarlierRows(oldest), last.IsFullScan && last.Rows == 0: // otherwise CREATE OR REPLACE has begun a new history
 			return later, nil
 		}
 	}
 	return nil, t.diverged(batch.CodeTopicChanged, fmt.Sprintf("has been rolled back or replaced, and no longer descends from the snapshot %d", last.Snapshot))
+}
+
+// hasEarlierRows reports whether a snapshot's summary shows that the table had rows before it.
+func hasEarlierRows(s *table.Snapshot) bool {
+	if s.Summary == nil {
+		return false
+	}
+	count := func(name string) int64 { return s.Summary.Properties.GetInt64(name, 0) }
+	return count("total-records")-count("added-records")+count("deleted-records") > 0
 }
 
 func (t *lakeTable) diverged(code batch.Code, what string) error {
@@ -88,7 +103,7 @@ func (t *lakeTable) spanAfter(ctx context.Context, last span, next *table.Snapsh
 	s := last
 	s.Snapshot = next.SnapshotID
 	s.Sequence = next.SequenceNumber
-	s.IsWhole = last.Snapshot == 0
+	s.IsFullScan = last.Snapshot == 0
 	s.Rows = 0
 	s.Start = last.End
 	s.End = s.Start + 1
@@ -96,20 +111,20 @@ func (t *lakeTable) spanAfter(ctx context.Context, last span, next *table.Snapsh
 	if err != nil {
 		return s, err
 	}
-	if !s.IsWhole {
-		if appends, err := snap.onlyAppends(ctx); !appends {
+	if !s.IsFullScan {
+		if hasNewRows, err := snap.hasNewRows(ctx); !hasNewRows {
 			return s, err
 		}
 	}
-	files, err := snap.files(ctx, s.IsWhole)
+	files, err := snap.files(ctx, s.IsFullScan)
 	s.Rows = rowsOf(files)
 	s.End = s.Start + max(s.Rows, 1)
 	return s, err
 }
 
-// onlyAppends reports whether the files that a snapshot has added hold new rows. It fails for one that changes rows, unless
+// hasNewRows reports whether the files that a snapshot has added hold new rows. It fails for one that changes rows, unless
 // the source ignores that. Writers also call a snapshot an overwrite if it happens to remove nothing.
-func (s *snapshot) onlyAppends(ctx context.Context) (bool, error) {
+func (s *snapshot) hasNewRows(ctx context.Context) (bool, error) {
 	var summary table.Summary
 	if s.Summary != nil {
 		summary = *s.Summary

@@ -29,10 +29,7 @@ func (driver) Header(ctx context.Context, access icebergport.Access) ([]string, 
 	if err != nil {
 		return nil, err
 	}
-	isUnsupported := func(f iceberg.NestedField) bool {
-		_, err := newRowFormat([]iceberg.NestedField{f}, nil)
-		return err != nil
-	}
+	isUnsupported := func(f iceberg.NestedField) bool { return !isSupported(f) }
 	format, err := newRowFormat(slices.DeleteFunc(loaded.Schema().Fields(), isUnsupported), nil)
 	return format.header, err
 }

@@ -22,6 +22,7 @@ import (
 type rowFormat struct {
 	header  []string // the Avro schema
 	columns []string // their names in the scanned schema
+	ids     map[int]bool
 	codecs  []codec
 }
 
@@ -45,9 +46,10 @@ func newRowFormat(fields []iceberg.NestedField, nameOf map[int]string) (rowForma
 		return rowFormat{}, err
 	}
 	text, err := json.Marshal(avro)
-	format := rowFormat{header: []string{string(text)}, codecs: codecs}
+	format := rowFormat{header: []string{string(text)}, codecs: codecs, ids: map[int]bool{}}
 	for _, f := range fields {
 		format.columns = append(format.columns, f.Name)
+		format.ids[f.ID] = true
 	}
 	return format, err
 }

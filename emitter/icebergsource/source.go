@@ -54,7 +54,7 @@ type Source struct {
 	cfg            Config
 	isFinite       bool
 	ignoresChanges bool
-	declared       []string // emitter.Content.Declared
+	content        emitter.Content
 }
 
 var (
@@ -85,7 +85,7 @@ func (s Source) IsFinite() bool { return s.isFinite }
 
 // Expect implements emitter.Detecting.
 func (s Source) Expect(c emitter.Content) emitter.Source {
-	s.declared = c.Declared
+	s.content = c
 	return s
 }
 

@@ -199,3 +199,35 @@ func TestConformance(t *testing.T) {
 		return &emittertest.Source{Open: func(*testing.T) emitter.Emitter { return w.emitter() }, Partitions: 1, Records: records}
 	})
 }
+
+func TestFilesAreReadInTheOrderOfTheirCommits(t *testing.T) {
+	w := newTable(t, nil)
+	want := numbered("word", 12)
+	for _, word := range want {
+		w.append(word)
+	}
+	if got, _, err := w.read(nil, 5, len(want)); err != nil || !slices.Equal(got, want) {
+		t.Errorf("%q, %v", got, err)
+	}
+}
+
+func TestARangeOutOfOrderNeedsNoSecondRead(t *testing.T) {
+	w := newTable(t, nil)
+	w.append(numbered("word", 3*blockRows)...)
+	lake, err := Table(Config{Catalog: w.dir, Table: "shop.words"}).openTable("")
+	w.check(err)
+	first, err := lake.firstSpan(t.Context())
+	w.check(err)
+	c := cursor{table: lake, keepBytes: 1 << 20}
+	defer c.close()
+	blockAt := func(offset int64) *block {
+		b, err := c.blockAt(t.Context(), first, offset)
+		w.check(err)
+		return b
+	}
+	earlier := blockAt(0)
+	blockAt(2 * blockRows)
+	if blockAt(1) != earlier {
+		t.Error("the first block was read again")
+	}
+}

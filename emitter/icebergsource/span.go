@@ -15,14 +15,14 @@ import (
 // such rows has one offset, so that the position moves past it, and it may then expire.
 type span struct {
 	Table string `json:"table"` // the UUID
-	// Names is the ID of the schema that was current at the first start.
-	Names int `json:"names"`
+	// FirstSchema is the JSON of the schema that was current at the first start. The table itself may forget it.
+	FirstSchema string `json:"first_schema"`
 
 	// Snapshot is 0 in the empty span of a table that had no snapshot at the first start.
 	Snapshot int64 `json:"snapshot"`
 	Sequence int64 `json:"sequence"`
-	// IsWhole says that the span has all rows of the snapshot, and not only those that it has appended.
-	IsWhole bool `json:"whole,omitempty"`
+	// IsFullScan says that the span has all rows of the snapshot, and not only those that it has appended.
+	IsFullScan bool `json:"full_scan,omitempty"`
 	// Rows counts the rows of its files.
 	Rows int64 `json:"rows"`
 

@@ -39,7 +39,7 @@ func (s Source) openTable(dir string) (*lakeTable, error) {
 	catalog, err := catalogs.Open(context.Background(), catalogs.Config{
 		Catalog: c.Catalog, Warehouse: c.Warehouse, Storage: c.Storage,
 		Token: c.Token, Credential: c.Credential, OAuth2URL: c.OAuth2URL, Scope: c.Scope,
-		SigningName: c.SigningName, SigningRegion: c.SigningRegion,
+		SigningName: c.SigningName, SigningRegion: c.SigningRegion, OnlyReads: true,
 	})
 	return &lakeTable{Source: s, catalog: catalog, identifier: name}, err
 }
@@ -73,7 +73,7 @@ func (t *lakeTable) snapshotOf(ctx context.Context, s span) (_ *snapshot, err er
 	}
 	found := loaded.SnapshotByID(s.Snapshot)
 	if found == nil {
-		return nil, t.gone(fmt.Errorf("the snapshot %d of the table %s has expired, or the table was replaced", s.Snapshot, t.cfg.Table))
+		return nil, t.unreplayable(fmt.Errorf("the snapshot %d of the table %s has expired, or the table was replaced", s.Snapshot, t.cfg.Table))
 	}
 	storage, err := loaded.FS(ctx)
 	if err != nil {
@@ -82,10 +82,11 @@ func (t *lakeTable) snapshotOf(ctx context.Context, s span) (_ *snapshot, err er
 	return &snapshot{Snapshot: found, metadata: loaded.Metadata(), storage: &catalogs.Watched{IO: storage}, of: t}, nil
 }
 
-// gone returns the error for rows that can no longer be read.
-func (*lakeTable) gone(cause error) error {
+// unreplayable returns the error for rows that can no longer be read.
+func (*lakeTable) unreplayable(cause error) error {
 	return phrase.NewError(batch.Permanent, batch.CodeUnreplayable, operation, cause,
-		phrase.Of("keep snapshots for longer than the pipeline needs to read them; to read the table as it is now, %s", cmdline.StartOver))
+		phrase.Of("keep snapshots for longer than the pipeline needs to read them; to read the table as it is now, "+
+			"declare it again under a new name, or %s", cmdline.StartOver))
 }
 
 // scan returns a scan of the snapshot's storage under some metadata.
@@ -106,7 +107,7 @@ func (s *snapshot) classify(ctx context.Context, err error) error {
 	case failure != nil:
 		return failure
 	case errors.Is(err, fs.ErrNotExist):
-		return s.of.gone(cause)
+		return s.of.unreplayable(cause)
 	}
 	return batch.NewError(batch.Permanent, batch.CodeFileDamaged, operation, cause,
 		"restore the file if it is corrupt; if it is not in Parquet, rewrite the table with another engine")

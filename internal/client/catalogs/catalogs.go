@@ -35,6 +35,9 @@ type Config struct {
 	Credential, OAuth2URL, Scope string
 	// SigningName is the AWS service for which requests are signed with SigV4, such as "glue".
 	SigningName, SigningRegion string
+
+	// OnlyReads says that no table is changed, so LoadTable accepts one whose files could not be written.
+	OnlyReads bool
 }
 
 // version is a table's metadata and the location of its file.
@@ -54,9 +57,10 @@ type backend interface {
 // Catalog is a catalog with the storage of its tables. Its methods are safe for concurrent use. Their errors are of type
 // *batch.Error, and wrap the library's.
 type Catalog struct {
-	backend backend
-	name    string // for messages
-	storage place  // zero without Config.Storage
+	backend   backend
+	name      string // for messages
+	storage   place  // zero without Config.Storage
+	onlyReads bool
 
 	mu     sync.Mutex
 	stores map[string]*store // by table
@@ -64,7 +68,7 @@ type Catalog struct {
 
 // Open returns a catalog. It sends no request and creates no file.
 func Open(_ context.Context, config Config) (*Catalog, error) {
-	c := &Catalog{name: bucket.Redacted(config.Catalog), stores: map[string]*store{}}
+	c := &Catalog{name: bucket.Redacted(config.Catalog), stores: map[string]*store{}, onlyReads: config.OnlyReads}
 	if config.SigningName != "" && (config.Token != "" || config.Credential != "") {
 		return nil, misconfigured(errors.New("a request to the catalog cannot have both a SigV4 signature and a token"),
 			"log in with only one of a token, OAuth2 and SigV4")
@@ -144,7 +148,7 @@ func (c *Catalog) Close() error {
 
 // writable returns a table, unless its files cannot be written.
 func (c *Catalog) writable(name table.Identifier, v version) (*table.Table, error) {
-	if err := checkLocations(v.metadata); err != nil {
+	if err := checkLocations(v.metadata); err != nil && !c.onlyReads {
 		return nil, c.failure("write to", name, err)
 	}
 	return c.Table(name, v.metadata, v.location), nil

@@ -88,7 +88,9 @@ func (r *remote) classify(err error, x *exchange) error {
 	case loginFailed && isRefusal(login.Response.StatusCode):
 		return unauthorized("correct the client's ID and secret, the token URL or the scope")
 	case isUnauthenticated(x.status):
-		return unauthorized("give the sink a valid token or other credentials for the catalog, and restart")
+		return unauthorized("set a valid token or other credentials for the catalog, and restart")
+	case x.status == http.StatusForbidden && r.config.OnlyReads:
+		return unauthorized("let this user read the table in the catalog")
 	case x.status == http.StatusForbidden:
 		return unauthorized("let this user read and change the table in the catalog")
 	case x.isFromGateway && (errors.Is(err, catalog.ErrNoSuchTable) || errors.Is(err, catalog.ErrNoSuchNamespace)):

@@ -48,8 +48,9 @@ func (d *Declaration) readHeaders(dir string, src []byte, spelling *ColumnSpelli
 		switch {
 		case s.connector == "file":
 			inputs = append(inputs, in)
-		case s.TakesPosts():
+		case s.TakesPosts(), s.connector == "iceberg":
 			s.Decode.content = in.content()
+			s.Decode.optional = s.Settings.Get("optional_columns").Texts()
 		}
 	}
 	for _, s := range d.Statics {

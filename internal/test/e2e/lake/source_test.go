@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/daemon"
 	"github.com/tridentd/tridentd/internal/test/e2e"
@@ -82,6 +84,75 @@ add(1)`)
 	l.HaltsWith(batch.CodeConfiguration).Says("has lost the column amount")
 }
 
+func TestColumnsKeepTheirNamesWhenOldSchemasAreRemoved(t *testing.T) {
+	t.Parallel()
+	l := embedded(e2e.SQLJob(t, readsOrders))
+	l.withOrders("add(1)")
+	l.Run(0)
+	l.withOrders(`
+from pyiceberg.table.update import RemoveSchemasUpdate
+for old, new in ("amount", "spare"), ("id", "amount"), ("spare", "id"):
+    with t.update_schema() as change:
+        change.rename_column(old, new)
+t.append(pa.Table.from_pylist([{"amount": 1000, "id": 2}], schema=t.schema().as_arrow()))
+expire()
+catalog.commit_table(t, (), (RemoveSchemasUpdate(schema_ids=[0, 1, 2]),))`)
+	l.Run(0)
+	l.Holds("total", "2,3")
+}
+
+func TestASourceInYAMLStopsWhenAUsedColumnIsDropped(t *testing.T) {
+	t.Parallel()
+	l := embedded(e2e.NewJob(t, nil, `pipeline: shop
+sources:
+  orders: {iceberg: {catalog: lake, table: shop.orders}}
+streams:
+  tips:
+    from: orders
+    steps:
+      - group_by: [id]
+      - aggregate: {n: sum(tip)}
+`))
+	l.withOrders(`
+from pyiceberg.types import LongType
+with t.update_schema() as change:
+    change.add_column("tip", LongType())
+add(1)`)
+	l.Run(0)
+	l.Holds("tips", "1,1")
+	l.withOrders(`
+with t.update_schema() as change:
+    change.delete_column("tip")
+add(2)`) // the table returns to its first schema, whose ID is lower
+	l.HaltsWith(batch.CodeConfiguration).Says("has lost the column tip")
+}
+
+// The files of a table that was migrated from Hive lack the columns by which it is partitioned.
+func TestPartitionValuesComeFromTheManifest(t *testing.T) {
+	t.Parallel()
+	l := embedded(e2e.SQLJob(t, `
+CREATE TABLE hive (amount bigint, day date, shop text, floor int) WITH (connector = 'iceberg', catalog = 'lake', table = 'shop.hive');
+CREATE MATERIALIZED VIEW total AS SELECT day, shop, floor, sum(amount) AS amount FROM hive GROUP BY day, shop, floor;`))
+	l.withOrders(`
+import os, pyarrow.parquet as pq
+from pyiceberg.manifest import DataFile, DataFileContent, FileFormat
+from pyiceberg.typedef import Record
+t = catalog.create_table("shop.hive", pa.schema([("amount", pa.int64()), ("day", pa.date32()), ("shop", pa.string()), ("floor", pa.int32())]))
+with t.update_spec() as spec:
+    spec.add_identity("day").add_identity("shop").add_identity("floor")
+with t.transaction() as change, change.update_snapshot().fast_append() as snapshot:
+    for amount, partition in (1, Record(1, "a", 3)), (2, Record(1, "a", 3)), (4, Record(2, None, 5)):
+        path = t.location().removeprefix("file://") + f"/{amount}.parquet"
+        column = pa.field("amount", pa.int64(), metadata={"PARQUET:field_id": "1"})
+        pq.write_table(pa.table([[amount]], schema=pa.schema([column])), path)
+        file = DataFile.from_args(content=DataFileContent.DATA, file_path="file://" + path, file_format=FileFormat.PARQUET,
+                                  partition=partition, record_count=1, file_size_in_bytes=os.path.getsize(path))
+        file.spec_id = t.spec().spec_id
+        snapshot.append_data_file(file)`)
+	l.Run(0)
+	l.Holds("total", "1970-01-02,a,3,3", "1970-01-03,,5,4")
+}
+
 func TestASourceStopsAtAChangedHistory(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -91,6 +162,10 @@ func TestASourceStopsAtAChangedHistory(t *testing.T) {
 		"a delete":    {`add(4); t.delete("id = 1"); add(8)`, "changes or deletes rows", "ignore_changes = 'true'", "4,15", batch.CodeFileChanged},
 		"an expiry":   {`add(4); add(8); add(16); expire()`, "to an expiry", "follow = 'false'", "2,3", batch.CodeOutOfRange},
 		"a new table": {`catalog.drop_table("shop.orders")`, "created again", "follow = 'false'", "2,3", batch.CodeTopicChanged},
+		"a replacement": {
+			`t.manage_snapshots().remove_branch("main").commit(); add(4); expire()`,
+			"or replaced", "follow = 'false'", "2,3", batch.CodeTopicChanged,
+		},
 		"a rollback": {
 			`t.manage_snapshots().rollback_to_snapshot(t.snapshots()[0].snapshot_id).commit(); add(4)`,
 			"rolled back", "follow = 'false'", "2,3", batch.CodeTopicChanged,
@@ -242,12 +317,13 @@ func TestHistoryHandsOverToKafka(t *testing.T) {
 	for day := range days {
 		for i := 0; i < salesPerDay && day >= firstTopicDay; i++ {
 			at := first.AddDate(0, 0, day).Add(time.Duration(6*i) * time.Hour)
-			b.Produce("sales", fmt.Sprintf(`{"amount":%d,"at":%q}`, day, at.Format(time.RFC3339)))
+			value := fmt.Appendf(nil, `{"amount":%d,"at":%q}`, day, at.Format(time.RFC3339))
+			b.Send(&kgo.Record{Topic: "sales", Timestamp: at, Value: value})
 		}
 		want = append(want, fmt.Sprint(salesPerDay*day))
 	}
 	text := strings.NewReplacer("https://catalog.example", "lake", "${KAFKA_BROKERS}", strings.Join(b.Addrs, ",")).Replace(recipe(t))
-	l := embedded(e2e.SQLJob(t, "SET batch.max_records = 25;"+strings.Replace(text, "start = '2026-12-31T00:00:00Z'", "start = 'earliest'", 1)))
+	l := embedded(e2e.SQLJob(t, "SET batch.max_records = 25;"+text))
 	l.withOrders(fmt.Sprintf(`
 import datetime, random
 t = catalog.create_table("shop.sales", pa.schema([("amount", pa.int64()), ("at", pa.timestamp("us", "UTC"))]))
@@ -257,7 +333,7 @@ random.Random(1).shuffle(rows)
 for part in range(3):
     t.append(pa.Table.from_pylist(rows[part::3], schema=t.schema().as_arrow()))`, lakeDays, salesPerDay))
 
-	for _, txid := range []batch.Txid{5, 55, 59, 62} { // the lake takes 59 batches
+	for _, txid := range []batch.Txid{5, 55, 58, 59, 60} { // the lake takes 59 batches
 		p := l.Holding()
 		l.Await("progress", func(st *server.Status) bool { return st.Committed >= txid })
 		p.Kill()
