@@ -6,21 +6,34 @@ import "github.com/tridentd/tridentd/emitter"
 // It returns any other source unchanged.
 func expecting(src emitter.Source, decoder any) emitter.Source {
 	s, detects := src.(emitter.Detecting)
-	dec, describes := decoder.(interface {
-		Content() (json bool, columns, numbers []string)
-	})
 	rows, declares := decoder.(interface{ DeclaredColumns() []string })
-	if !detects || !describes && !declares {
+	if !detects || !declares {
+		return expectingAllColumns(src, decoder)
+	}
+	c, _ := contentOf(decoder)
+	c.Declared = rows.DeclaredColumns()
+	return s.Expect(c)
+}
+
+// expectingAllColumns is like expecting, but the source leaves out no column. A static table needs that, because its
+// stored copy must serve a later program that reads more columns.
+func expectingAllColumns(src emitter.Source, decoder any) emitter.Source {
+	s, detects := src.(emitter.Detecting)
+	c, isDescribed := contentOf(decoder)
+	if !detects || !isDescribed {
 		return src
 	}
-	var c emitter.Content
-	if describes {
+	return s.Expect(c)
+}
+
+func contentOf(decoder any) (c emitter.Content, isDescribed bool) {
+	dec, isDescribed := decoder.(interface {
+		Content() (json bool, columns, numbers []string)
+	})
+	if isDescribed {
 		c.JSON, c.Columns, c.Numbers = dec.Content()
 	}
-	if declares {
-		c.Declared = rows.DeclaredColumns()
-	}
-	return s.Expect(c)
+	return c, isDescribed
 }
 
 // isPartitioned reports whether a source reads files, and its decoder can take columns from their directories.

@@ -37,7 +37,7 @@ func Static[K comparable, V any](p *Pipeline, name string, src emitter.Source, d
 		p.errorf("static table %s: %w", name, err)
 	}
 	p.noteCodec("static table "+name, dec)
-	src = expecting(src, dec)
+	src = expectingAllColumns(src, dec)
 	framing := emitter.Lines
 	if dec.CSV() {
 		framing = emitter.CSV

@@ -69,6 +69,9 @@ func (e *Emitter) attachArchive(ctx context.Context) {
 
 // requestArchiving notifies the engine if many files have been deleted. The caller holds e.mu.
 func (e *Emitter) requestArchiving() {
+	if e.source.isFinite { // its positions say which objects it reads, and their number cannot grow
+		return
+	}
 	unlisted := len(e.parts) - len(e.order)
 	if e.archive != nil && unlisted > maxKeptDeleted && len(e.toArchive()) > maxKeptDeleted {
 		e.archiveDue.Store(true)

@@ -6,6 +6,8 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/base/enc"
 	"github.com/tridentd/tridentd/internal/client/archive"
@@ -61,11 +63,21 @@ func (r *reading) tagsOf(p batch.Position) (tags []string) {
 	if known.bytes > 0 {
 		tags = append(tags, tag{kind, known}.encode())
 	}
+	if id.version != "" && p.Next > 0 {
+		tags = append(tags, versionTag(id.version))
+	}
 	if id.head.bytes > 0 && id.head != known {
 		kind.isHead = true
 		tags = append(tags, tag{kind, id.head}.encode())
 	}
 	return tags
+}
+
+// versionKind is the kind of the tags that stand for the version of an object, and not for its bytes.
+var versionKind = tagKind{decoding: decoding{encoding: "version"}}
+
+func versionTag(version string) string {
+	return tag{versionKind, fingerprint{sum: xxhash.Sum64String(version)}}.encode()
 }
 
 // findTagged returns the partitions that have a tag which matches the beginning of a file.
@@ -83,6 +95,10 @@ func (r *reading) findTagged(
 		}
 		from = string(enc.PrefixEnd(first.tagKind.encode()))
 		if first.isHead && !withHeads {
+			continue
+		}
+		if first.tagKind == versionKind {
+			all = append(all, index.Tagged(versionTag(r.versionAt(path)))...)
 			continue
 		}
 		more, err := r.findOfKind(ctx, path, index, first)

@@ -20,6 +20,7 @@ type generation struct {
 	info os.FileInfo // the file in which the content was last seen
 	decoding
 	head, mark fingerprint // of the first records, and of all records read; either may be zero
+	version    string      // of an object
 	gone, lost bool
 	reported   bool
 	committed  bool // some of its records have
@@ -50,6 +51,7 @@ func (e *Emitter) unsortedGenerations() []*generation {
 		g.committed = f.acked > 0
 		if f.form != nil {
 			g.decoding, g.head = f.form.decoding(), f.form.head
+			g.version = f.form.version
 			if f.form.at.bytes > g.mark.bytes { // a recorded range that has not been read again yet
 				g.mark = f.form.at
 			}

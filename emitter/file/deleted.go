@@ -27,6 +27,7 @@ func (e *Emitter) unlistDeleted() {
 	for _, f := range done {
 		f.admitted = false
 		f.from = f.acked
+		f.wasReadToEnd = e.source.inBucket
 		f.prev = nil
 	}
 	e.order = slices.DeleteFunc(e.order, func(f *partition) bool { return !f.admitted })

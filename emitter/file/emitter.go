@@ -66,7 +66,7 @@ type Emitter struct {
 	stale     staleRows
 	pinned    map[*partition]*os.File // see pin
 	unbegun   map[string]time.Time    // by log without a generation: the time of the newest rotated file seen nearby
-	frozen    map[string]bool         // by name: whether a finite source reads an object; see freezeObjects
+	selected  map[string]bool         // the names of the objects that a finite source reads; see selectFinalObjects
 
 	mu       sync.Mutex
 	work     sync.Cond // on mu: a worker may find something to do
@@ -195,7 +195,7 @@ func (e *Emitter) list(added []*partition) {
 	e.linkSequences()
 	slices.SortFunc(added, func(a, b *partition) int { return a.turn - b.turn })
 	for _, f := range added {
-		if f.isReadObject {
+		if f.wasReadToEnd {
 			f.ended = true
 			f.settleFoundEnd()
 		} else {
@@ -255,7 +255,7 @@ func (e *Emitter) goBack(f *partition, n int64) {
 	e.release(f)
 	f.cut = e.source.newCutter(f.path, f.form)
 	f.blocks = nil
-	f.isReadObject = false
+	f.wasReadToEnd = false
 	f.next = 0
 	f.from = n
 	f.failed = nil

@@ -277,7 +277,7 @@ func (s Source) Open(id string, framing emitter.Framing, env emitter.Env) (emitt
 	}
 	e := newEmitter(id, s.reading(framing), env)
 	if objects != nil {
-		e.mount(objects)
+		e.useBuckets(objects)
 	}
 	return e, nil
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
@@ -52,8 +51,8 @@ func (s Source) ofObjects(objects *buckettree.Selection) Source {
 	return s
 }
 
-// mount makes a new emitter read from buckets. The downloads get a quarter of its memory for reading ahead.
-func (e *Emitter) mount(objects *buckettree.Selection) {
+// useBuckets makes a new emitter read from buckets. The downloads get a quarter of its memory for reading ahead.
+func (e *Emitter) useBuckets(objects *buckettree.Selection) {
 	downloads := e.source.ahead / 4
 	e.source.ahead -= downloads
 	e.buckets = buckettree.New(e.ctx, *objects, downloads/openObjects)
@@ -77,48 +76,73 @@ func (e *Emitter) probeErr() error {
 	return e.buckets.Err()
 }
 
-// skipsListing reports whether a poll must leave the buckets alone. Each request of a listing puts the next one off by a
-// poll. A finite source lists again only to retry an object, which may have been replaced before it was begun.
-func (e *Emitter) skipsListing() bool {
+// takeReadErr returns a transient failure of a download since the previous call.
+func (e *Emitter) takeReadErr() error {
 	if e.buckets == nil {
-		return false
+		return nil
 	}
+	return e.buckets.TakeReadErr()
+}
+
+// tickListing counts a poll, and reports whether it should list the files. In a bucket, each request of a listing delays
+// the next listing by one poll. A finite source lists again only after a failure, because an object may have been replaced
+// before it was begun.
+func (e *Emitter) tickListing() (isDue bool) {
+	if e.buckets == nil {
+		return true
+	}
+	interval := max(minListingPolls, e.buckets.Requests())
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.pollsSinceListing++
-	isNeeded := !e.source.isFinite || e.listErr != nil
+	hasFailed := e.retryFailedObjects() || e.listErr != nil
+	if e.source.isFinite && !hasFailed || e.pollsSinceListing < interval {
+		return false
+	}
+	e.pollsSinceListing = 0
+	return true
+}
+
+// retryFailedObjects wakes the objects whose last read has failed, and reports whether there are any. The caller holds e.mu.
+func (e *Emitter) retryFailedObjects() (hasAny bool) {
 	for _, f := range e.order {
 		if f.trouble != nil {
-			isNeeded = true
+			hasAny = true
 			f.trouble = nil
 			e.wake(f)
 		}
 	}
-	if !isNeeded || e.pollsSinceListing < max(minListingPolls, e.buckets.Requests()) {
-		return true
-	}
-	e.pollsSinceListing = 0
-	return false
+	return hasAny
 }
 
-// freezeObjects decides which objects a finite source reads: those with a position, and all those of a path that has no
-// position yet. It is called once, with the first listing.
-func (e *Emitter) freezeObjects(files []found) error {
-	hasPosition := make([]bool, len(e.source.globs))
+// selectFinalObjects decides which objects a finite source reads: those with a position, and all those of a path that has
+// no position yet. It is called once, with the first listing. A new path must have objects, or the next start would take it
+// for new again.
+func (e *Emitter) selectFinalObjects(files []found) error {
+	globs := e.source.globs
+	hasPosition := make([]bool, len(globs))
 	for id := range e.parts { // order: a set is made
 		if i := e.source.pathOf(id.Topic); i >= 0 {
 			hasPosition[i] = true
 		}
 	}
-	e.frozen = map[string]bool{}
+	hasObjects := slices.Clone(hasPosition)
+	e.selected = map[string]bool{}
 	for _, file := range files {
-		e.frozen[file.name] = e.parts[e.partitionOf(file.name)] != nil || !hasPosition[file.listed]
+		hasObjects[file.listed] = true
+		if e.parts[e.partitionOf(file.name)] != nil || !hasPosition[file.listed] {
+			e.selected[file.name] = true
+		}
 	}
-	if len(e.parts) > 0 || len(files) > 0 || e.replaying {
+	if ignored := len(files) - len(e.selected); ignored > 0 {
+		e.log.Info("the source does not follow new objects, so it leaves out those that it did not find at its first start", "objects", ignored)
+	}
+	i := slices.Index(hasObjects, false)
+	if i < 0 || e.replaying {
 		return nil
 	}
-	cause := fmt.Errorf("no object matches %s, and the source does not follow new ones", strings.Join(e.source.globs, ", "))
-	return batch.NewError(batch.Permanent, batch.CodeFileMissing, "open", cause, "correct the paths, or start once the objects are there")
+	cause := fmt.Errorf("no object matches %s, apart from those of earlier paths, and the source does not follow new ones", globs[i])
+	return batch.NewError(batch.Permanent, batch.CodeFileMissing, "open", cause, "correct or remove the path, or start once the objects are there")
 }
 
 // withoutLaterObjects removes from a listing the objects that a finite source does not read.
@@ -126,12 +150,36 @@ func (e *Emitter) withoutLaterObjects(files []found) ([]found, error) {
 	if !e.source.isFinite {
 		return files, nil
 	}
-	if e.frozen == nil {
-		if err := e.freezeObjects(files); err != nil {
+	if e.selected == nil {
+		if err := e.selectFinalObjects(files); err != nil {
 			return nil, err
 		}
 	}
-	return slices.DeleteFunc(files, func(file found) bool { return !e.frozen[file.name] }), nil
+	return slices.DeleteFunc(files, func(file found) bool { return !e.selected[file.name] }), nil
+}
+
+// versionAt returns the version of the object at a path, or "".
+func (r *reading) versionAt(path string) string {
+	if !r.inBucket {
+		return ""
+	}
+	info, err := r.tree.Stat(path)
+	if err != nil {
+		return ""
+	}
+	return filetree.VersionOf(info)
+}
+
+// byVersion indexes the objects that have been read and have disappeared from the source's paths. A renamed object keeps
+// its ETag. That is all that identifies a Parquet file, whose bytes are not all downloaded.
+func (r *reading) byVersion(replaced []*generation) map[string]*generation {
+	index := map[string]*generation{}
+	for _, g := range replaced {
+		if g.version != "" && g.committed && r.matches(g.id.Topic) {
+			index[g.version] = g
+		}
+	}
+	return index
 }
 
 // checkVersion fails with *replaced unless a file is the version of the object that the dialect belongs to.
@@ -153,7 +201,7 @@ func (e *Emitter) resumeObject(f *partition) (isRead bool, _ error) {
 	if err == nil {
 		err = f.form.checkVersion(info)
 	}
-	if err != nil || !f.isReadObject {
+	if err != nil || !f.wasReadToEnd {
 		return false, f.located("open", f.id, f.acked, err)
 	}
 	f.next = f.acked
@@ -183,9 +231,9 @@ func (e *Emitter) awaitWorkers(ctx context.Context, f *partition) error {
 	const recheck = 10 * time.Millisecond
 	for e.source.inBucket {
 		e.mu.Lock()
-		isComing := (f.readable() || !f.admitted) && time.Since(e.progressAt) < workerPatience
+		isProgressing := (f.readable() || !f.admitted) && time.Since(e.progressAt) < workerPatience
 		e.mu.Unlock()
-		if !isComing {
+		if !isProgressing {
 			break
 		}
 		if err := delay.Sleep(ctx, recheck); err != nil {

@@ -23,9 +23,10 @@ import (
 // testBucket is a bucket that counts its downloads, and can refuse them.
 type testBucket struct {
 	*s3test.Server
-	t         *testing.T
-	downloads atomic.Int64
-	isDown    atomic.Bool
+	t              *testing.T
+	downloads      atomic.Int64
+	isDown         atomic.Bool
+	refusesListing atomic.Pointer[func(prefix string) (status int, code string)]
 }
 
 func newBucket(t *testing.T, keysAndContents ...string) *testBucket {
@@ -35,6 +36,9 @@ func newBucket(t *testing.T, keysAndContents ...string) *testBucket {
 	}
 	b.Refuse = func(r *http.Request) (int, string) {
 		if r.URL.Query().Has("list-type") {
+			if refuse := b.refusesListing.Load(); refuse != nil {
+				return (*refuse)(r.URL.Query().Get("prefix"))
+			}
 			return 0, ""
 		}
 		if b.isDown.Load() {
@@ -128,7 +132,7 @@ func TestRefusedBucketPaths(t *testing.T) {
 		"bypasses the table's log":     b.source("delta/day=1/*"),
 		"both an object and":           b.source(""),
 		"backups/typo does not exist":  b.source("typo"),
-		"no object matches backups/n*": b.source("n*").Follow(false),
+		"no object matches backups/n*": b.source("d/e", "n*").Follow(false),
 		"there is no bucket":           Paths(b.Place("other", "x/")),
 	} {
 		em, err := s.Open("src", emitter.Lines, emitter.Env{})
@@ -227,6 +231,61 @@ func TestAnOutageDelaysAnObject(t *testing.T) {
 	r.expect("2")
 }
 
+func TestAFailedListingRemovesNoObject(t *testing.T) {
+	b := newBucket(t, "in/a", "1\n")
+	r := mustBegin(t, b.emitter(b.source("in/")), nil)
+	defer r.close()
+	r.expect("1")
+	b.refusesListing.Store(new(func(string) (int, string) { return http.StatusForbidden, "AccessDenied" }))
+	r.until("reported failure", func() bool { return r.em.Status()[0].Err != nil })
+	r.em.mu.Lock()
+	defer r.em.mu.Unlock()
+	if r.em.parts[object("in/a")].gone {
+		t.Error("the object counts as deleted")
+	}
+}
+
+func TestCredentialsMayCoverOnlyThePrefix(t *testing.T) {
+	b := newBucket(t, "lake/in/day=1/a", "1\n")
+	b.refusesListing.Store(new(func(prefix string) (int, string) {
+		if strings.HasPrefix(prefix, "lake/in/day=") {
+			return 0, ""
+		}
+		return http.StatusForbidden, "AccessDenied"
+	}))
+	r := mustBegin(t, b.emitter(b.source("lake/in/day=*/*")), nil)
+	defer r.close()
+	r.expect("1")
+}
+
+func TestAFailedDownloadHidesNoRenamedObject(t *testing.T) {
+	b := newBucket(t, "in/a", "1\n")
+	r := mustBegin(t, b.emitter(b.source("in/")), nil)
+	r.expect("1")
+	r.close()
+	b.Delete("in/a")
+	b.Put("in/b", "1\n2\n")
+	b.isDown.Store(true)
+	if _, err := begin(t, b.emitter(b.source("in/")), maps.Clone(r.at)); err == nil || batch.KindOf(err) == batch.Permanent {
+		t.Errorf("during the outage: %v", err)
+	}
+	b.isDown.Store(false)
+	_, err := begin(t, b.emitter(b.source("in/")), r.at)
+	wantError(t, err, batch.CodeFileChanged, "counted twice")
+}
+
+func TestALinkInADirectoryBucketIsReadWhole(t *testing.T) {
+	dir := t.TempDir()
+	target := filepath.Join(t.TempDir(), "target")
+	put(t, target, "1\n2\n")
+	if err := os.Symlink(target, filepath.Join(dir, "a")); err != nil {
+		t.Fatal(err)
+	}
+	r := mustBegin(t, open(t, "", emitter.Lines, "file://"+filepath.ToSlash(dir)), nil)
+	defer r.close()
+	r.expect("1", "2")
+}
+
 func TestAFiniteSourceReadsTheObjectsOfItsFirstStart(t *testing.T) {
 	b := newBucket(t, "in/1", "1\n", "in/2", "2\n", "more/4", "4\n")
 	r := mustBegin(t, b.emitter(b.source("in/").Follow(false)), nil)
@@ -261,7 +320,7 @@ func TestListingsOfAnIdleSourceAreBounded(t *testing.T) {
 		if err := e.relist(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		for polls = 1; e.skipsListing() && polls < 100; {
+		for polls = 1; !e.tickListing() && polls < 100; {
 			polls++
 		}
 		return polls

@@ -21,6 +21,7 @@ func (e *Emitter) Recorded(ranges []batch.Range) {
 
 // Open finds the files, and compares those that have a saved position with its fingerprint.
 func (e *Emitter) Open(ctx context.Context, saved []batch.Position, first bool) ([]batch.Position, error) {
+	defer context.AfterFunc(ctx, e.cancel)() // downloads use the emitter's context
 	e.attachArchive(ctx)
 	if err := e.find(ctx, saved, first); err != nil {
 		return nil, err
@@ -173,7 +174,7 @@ func (e *Emitter) offerAgain(f *partition) {
 		id := *f.form
 		id.at = f.mark
 		id.job = f.job
-		id.isEnd = f.isReadObject
+		id.isEnd = f.wasReadToEnd
 		at.Identity = id.String()
 	}
 	e.fresh = append(e.fresh, at)
@@ -203,7 +204,7 @@ func (e *Emitter) restore(p batch.Position) error {
 	f.from = p.Next
 	f.gone = true
 	f.job = latest.job
-	f.isReadObject = saved.isEnd
+	f.wasReadToEnd = saved.isEnd
 	f.unfinishedAtStart = saved.more || e.hasNoteFrom(p)
 	if p.Next > 0 {
 		f.mark = saved.at

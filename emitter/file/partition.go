@@ -71,8 +71,8 @@ type partition struct {
 	reported bool        // a warning has said that the generation cannot be found
 	found    os.FileInfo // of the file in which the poller found the content of a rotated log
 
-	// isReadObject says that an earlier run has read the object to its end.
-	isReadObject bool
+	// wasReadToEnd says that an earlier run has read the object to its end.
+	wasReadToEnd bool
 
 	// unfinishedAtStart says that bytes were known to follow the position at which this run began.
 	unfinishedAtStart bool

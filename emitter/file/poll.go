@@ -24,7 +24,7 @@ func (e *Emitter) poll() {
 	for {
 		select {
 		case <-tick.C:
-			if !e.skipsListing() {
+			if e.tickListing() {
 				n.watch(e.pollOnce())
 			}
 		case <-n.changed():
@@ -172,6 +172,7 @@ func (e *Emitter) checkFiles(files []found) {
 func (e *Emitter) unseenFiles(listed map[string]os.FileInfo) map[*partition]error {
 	missing := map[*partition]string{}
 	e.mu.Lock()
+	listErr := e.listErr
 	for _, f := range e.order {
 		if !f.gone && listed[f.path] == nil {
 			missing[f] = f.path
@@ -180,7 +181,11 @@ func (e *Emitter) unseenFiles(listed map[string]os.FileInfo) map[*partition]erro
 	e.mu.Unlock()
 	unseen := map[*partition]error{}
 	for f, path := range missing { // order: the files are independent
-		if _, err := e.source.tree.Stat(path); err != nil && !errors.Is(err, os.ErrNotExist) {
+		_, err := e.source.tree.Stat(path)
+		if e.source.inBucket && listErr != nil { // the tree has answered from an earlier listing
+			err = listErr
+		}
+		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			unseen[f] = batch.NewError(batch.Transient, batch.CodeUnavailable, "read", err, "").At(f.id, batch.NoOffset)
 		}
 	}

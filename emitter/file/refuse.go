@@ -1,6 +1,7 @@
 package file
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,6 +22,7 @@ func (e *Emitter) refuseRotated(ctx context.Context, starts []batch.Position) er
 	if len(starts) == 0 || e.source.rotation != refuseRotation {
 		return nil
 	}
+	_ = e.takeReadErr() // only a failure during the comparisons matters
 	for _, p := range starts {
 		if err := e.recallRepeated(ctx, resolve(e.dir, p.Topic), false); err != nil {
 			return err
@@ -44,6 +46,7 @@ func (e *Emitter) refuseRotated(ctx context.Context, starts []batch.Position) er
 		}
 	}
 	earlier := newPrefixIndex(replaced, (*generation).position)
+	moved := e.source.byVersion(replaced)
 	for _, p := range starts {
 		if !listed[p.Partition] {
 			g := &generation{id: p.Partition, location: location{p.Topic, resolve(e.dir, p.Topic)}}
@@ -59,17 +62,24 @@ func (e *Emitter) refuseRotated(ctx context.Context, starts []batch.Position) er
 		sorting.Sort(related, (*generation).compare)
 		at := location{p.Topic, resolve(e.dir, p.Topic)}
 		err := e.source.checkCompression(p.Topic)
-		if g := e.source.repeated(ctx, at, earlier, related); g != nil {
+		if g := cmp.Or(moved[e.source.versionAt(at.path)], e.source.repeated(ctx, at, earlier, related)); g != nil {
 			err = phrase.NewError(batch.Permanent, batch.CodeFileChanged, "open",
 				fmt.Errorf("this new file starts with the records of %q, which would be counted twice", g.id.Topic),
-				phrase.Of("%s to follow rotated files, or move the file away; %s if its records are new",
-					phrase.Set(rotateOn), phrase.Set(rotateOff)))
+				e.source.remedyForRepeat())
 		}
 		if err != nil {
 			return at.located("open", p.Partition, batch.NoOffset, err)
 		}
 	}
-	return context.Cause(ctx)
+	return cmp.Or(context.Cause(ctx), e.takeReadErr())
+}
+
+func (r *reading) remedyForRepeat() phrase.Phrase {
+	if r.inBucket {
+		return phrase.Of("move the object away; %s if its records are new", phrase.Set(rotateOff))
+	}
+	return phrase.Of("%s to follow rotated files, or move the file away; %s if its records are new",
+		phrase.Set(rotateOn), phrase.Set(rotateOff))
 }
 
 // repeated returns the generation whose records a new file repeats, or nil. Either the new file starts with everything

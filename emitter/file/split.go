@@ -15,7 +15,8 @@ import (
 )
 
 // Split passes the records of some content to yield, as the source would read them from a complete file. If yield returns
-// a *batch.Error with the offset of a record, Split adds that record's line.
+// a *batch.Error with the offset of a record, Split adds that record's line. CSV with only a header line gives one chunk
+// without records.
 func (s Source) Split(content []byte, framing emitter.Framing, yield func(*batch.Chunk) error) error {
 	ctx := context.Background() // it does no I/O
 	r := s.reading(framing)
@@ -25,10 +26,12 @@ func (s Source) Split(content []byte, framing emitter.Framing, yield func(*batch
 	c.unhashed = true
 	for {
 		b, err := c.cut(ctx, final)
-		if errors.Is(err, io.EOF) {
+		switch isEnd := errors.Is(err, io.EOF); {
+		case isEnd && c.next == 0 && c.header != nil:
+			return yield(&batch.Chunk{Fields: c.header})
+		case isEnd:
 			return nil
-		}
-		if err != nil {
+		case err != nil:
 			return err
 		}
 		err = b.yield(ctx, batch.Range{End: b.next()}, yield)

@@ -100,7 +100,7 @@ func (r *reading) openRevision(path string, revision int) (_ *stream, err error)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
-	return s, s.decompress(r.compressionOf(path, s.head))
+	return s, s.decompress(r.compressionOf(path, s.head), r.maxWindow())
 }
 
 // compressionOf returns the compression of a file with the given first bytes, or "".
@@ -134,7 +134,7 @@ func (r *reading) compressionOf(path string, head []byte) string {
 
 var compressionByExtension = map[string]string{".gz": "gzip", ".zst": "zstd", ".bz2": "bzip2", ".lz4": "lz4"}
 
-func (s *stream) decompress(compression string) (err error) {
+func (s *stream) decompress(compression string, maxWindow uint64) (err error) {
 	if compression == "" {
 		return nil
 	}
@@ -144,7 +144,7 @@ func (s *stream) decompress(compression string) (err error) {
 		r, err = gzip.NewReader(r)
 	case "zstd":
 		// More goroutines for one file would only take cores from other files and from the pipeline.
-		s.zr, err = zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow()))
+		s.zr, err = zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow))
 		r = s.zr
 	case "bzip2":
 		r = bzip2.NewReader(r)
@@ -157,30 +157,35 @@ func (s *stream) decompress(compression string) (err error) {
 	s.compression = compression
 	s.complete = true
 	s.seekable = false
-	d := &decompressor{r: r}
+	d := &decompressor{r: r, maxWindow: maxWindow}
 	n, _ := io.ReadFull(d, s.head[:headSize]) // the next read of d returns any error again
 	s.head = s.head[:n]
 	s.r = io.MultiReader(bytes.NewReader(s.head), d)
 	return nil
 }
 
-// maxWindow returns the largest window of a zstd file, which its reader keeps in memory. Four open files then take at most
+// maxWindow returns the largest window of a zstd file, which its reader keeps in memory. The open files then take at most
 // half of the process's limit. Without --long or --ultra, zstd uses at most 8 MiB.
-func maxWindow() uint64 {
-	return uint64(min(max(debug.SetMemoryLimit(-1)/8, 8<<20), zstd.MaxWindowSize))
+func (r *reading) maxWindow() uint64 {
+	files := int64(4)
+	if r.inBucket {
+		files = openObjects
+	}
+	return uint64(min(max(debug.SetMemoryLimit(-1)/2/files, 8<<20), zstd.MaxWindowSize))
 }
 
 // decompressor reports the errors of a decompressing reader as damage, and repeats the first error.
 type decompressor struct {
-	r   io.Reader
-	err error
+	maxWindow uint64 // for a message
+	r         io.Reader
+	err       error
 }
 
 func (d *decompressor) Read(p []byte) (n int, _ error) {
 	if d.err == nil {
 		switch n, d.err = d.r.Read(p); {
 		case errors.Is(d.err, zstd.ErrWindowSizeExceeded), errors.Is(d.err, zstd.ErrDecoderSizeExceeded):
-			d.err = configuration(fmt.Errorf("the file needs a zstd window of more than %d MiB", maxWindow()>>20),
+			d.err = configuration(fmt.Errorf("the file needs a zstd window of more than %d MiB", d.maxWindow>>20),
 				"compress it without --long and --ultra, or raise memory_limit; the window can be at most 512 MiB")
 		case !errors.Is(d.err, io.EOF):
 			d.err = corrupt("compressed ", d.err)

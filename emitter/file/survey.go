@@ -22,6 +22,7 @@ func (s Source) Survey(ctx context.Context, id string, framing emitter.Framing, 
 	}
 	e := em.(*Emitter)
 	defer e.Close(context.WithoutCancel(ctx)) //nolint:errcheck // nothing has been started
+	defer context.AfterFunc(ctx, e.cancel)()  // downloads use the emitter's context
 	e.archive = archive.FromContext(ctx).Reader
 	for _, p := range q.Saved {
 		if p.Topic != "" {
@@ -82,7 +83,7 @@ func (e *Emitter) HasRecordAfter(ctx context.Context, p batch.Position) bool {
 		return true
 	}
 	if f := e.parts[p.Partition]; e.source.inBucket {
-		return !f.isReadObject
+		return !f.wasReadToEnd
 	}
 	c := e.parts[p.Partition].cut
 	defer e.closeCutter(c)
@@ -105,12 +106,12 @@ func (e *Emitter) survey(ctx context.Context, f *partition) emitter.Survey {
 	invalid := e.resume(ctx, f)
 	if batch.CodeOf(invalid) == batch.CodeFileChanged {
 		f.form = nil // the file has other content now
-		f.isReadObject = false
+		f.wasReadToEnd = false
 	} else {
 		invalid = nil // count reports any other error
 	}
 	n := f.acked
-	if !f.isReadObject {
+	if !f.wasReadToEnd {
 		var err error
 		if n, err = e.count(ctx, f, final); err != nil {
 			return emitter.Unasked(f.id, err)

@@ -101,7 +101,10 @@ func (d driver) List(ctx context.Context, q store.Query) (objects []bucket.Objec
 		}
 	}
 	err = fs.WalkDir(os.DirFS(d.dir), start, func(name string, e fs.DirEntry, err error) error {
-		if err != nil || name == "." { // a directory that is deleted or unreadable holds no objects
+		if errors.Is(err, fs.ErrPermission) {
+			return err
+		}
+		if err != nil || name == "." { // a directory that has been deleted holds no objects
 			return ctx.Err()
 		}
 		key := store.Unescape(name)
@@ -120,7 +123,7 @@ func (d driver) List(ctx context.Context, q store.Query) (objects []bucket.Objec
 			prefixes = append(prefixes, q.Prefix+folder+q.Delimiter)
 			return nil
 		}
-		info, err := e.Info()
+		info, err := os.Stat(filepath.Join(d.dir, name)) // unlike e.Info, it follows a link, as Open does
 		if err != nil {
 			return err
 		}

@@ -38,17 +38,17 @@ func (l *listing) add(root, prefix string, objects []bucket.Object) error {
 	l.prefixes = append(l.prefixes, prefix)
 	l.requests += len(objects)/objectsPerRequest + 1
 	for _, o := range objects {
-		inTree := root + strings.TrimSuffix(path.Clean("/"+o.Key), "/")
-		known := l.objects[inTree]
+		treePath := root + strings.TrimSuffix(path.Clean("/"+o.Key), "/")
+		known := l.objects[treePath]
 		switch {
 		case strings.HasSuffix(o.Key, "/"): // consoles create such an object for an empty folder
-			l.addDirectory(inTree)
+			l.addDirectory(treePath)
 		case o.Version == "":
-			return misconfigured(fmt.Errorf("the bucket reports no ETag for %s, so a change of it would go unnoticed", inTree),
+			return misconfigured(fmt.Errorf("the bucket reports no ETag for %s, so a change of it would go unnoticed", treePath),
 				"copy the files to a disk")
 		case known == nil:
-			l.objects[inTree] = &bucketport.Info{Object: o}
-			l.addEntry(inTree)
+			l.objects[treePath] = &bucketport.Info{Object: o}
+			l.addEntry(treePath)
 		case known.Object.Key != o.Key:
 			return misconfigured(fmt.Errorf("the keys %q and %q stand for the same file", known.Object.Key, o.Key), "rename one of them")
 		}
@@ -66,21 +66,21 @@ func (l *listing) addDirectory(dir string) {
 	}
 }
 
-func (l *listing) addEntry(inTree string) {
-	parent := path.Dir(inTree)
+func (l *listing) addEntry(treePath string) {
+	parent := path.Dir(treePath)
 	l.addDirectory(parent)
-	l.entries[parent] = append(l.entries[parent], inTree)
+	l.entries[parent] = append(l.entries[parent], treePath)
 }
 
 // stat returns nil for an unknown path. Some stores list each directory as an empty object too.
-func (l *listing) stat(inTree string) fs.FileInfo {
-	object := l.objects[inTree]
-	_, isDirectory := l.entries[inTree]
+func (l *listing) stat(treePath string) fs.FileInfo {
+	object := l.objects[treePath]
+	_, isDirectory := l.entries[treePath]
 	switch {
 	case object != nil && (object.Size() > 0 || !isDirectory):
 		return object
 	case isDirectory:
-		return directory(inTree)
+		return directory(treePath)
 	}
 	return nil
 }
@@ -88,10 +88,10 @@ func (l *listing) stat(inTree string) fs.FileInfo {
 // readDir returns the entries of a directory in the order of their names.
 func (l *listing) readDir(dir string) ([]fs.DirEntry, error) {
 	var all []fs.DirEntry
-	for _, inTree := range slices.Compact(slices.Sorted(slices.Values(l.entries[dir]))) {
-		info := l.stat(inTree)
-		if !info.IsDir() && len(l.entries[inTree]) > 0 {
-			return nil, misconfigured(fmt.Errorf("%s is both an object and a directory", inTree), "name the objects with patterns")
+	for _, treePath := range slices.Compact(slices.Sorted(slices.Values(l.entries[dir]))) {
+		info := l.stat(treePath)
+		if !info.IsDir() && len(l.entries[treePath]) > 0 {
+			return nil, misconfigured(fmt.Errorf("%s is both an object and a directory", treePath), "name the objects with patterns")
 		}
 		all = append(all, fs.FileInfoToDirEntry(info))
 	}

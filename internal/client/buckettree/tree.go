@@ -35,6 +35,7 @@ type Tree struct {
 	mu      sync.Mutex // guards the fields below
 	buckets map[string]rangedBucket
 	listing *listing
+	readErr error // see TakeReadErr
 }
 
 type rangedBucket interface {
@@ -55,15 +56,15 @@ func (t *Tree) Refresh(ctx context.Context) error {
 	for _, dir := range t.selection.directories {
 		l.addDirectory(dir)
 	}
-	for _, inTree := range t.selection.Paths {
-		b, err := t.connect(ctx, inTree)
+	for _, treePath := range t.selection.Paths {
+		b, err := t.connect(ctx, treePath)
 		if err != nil {
 			return err
 		}
-		prefix, isCertain := t.selection.prefixOf(inTree)
+		prefix, isCertain := t.selection.prefixOf(treePath)
 		err = list(ctx, b, l, prefix)
-		if err == nil && !isCertain && l.stat(inTree) == nil {
-			err = list(ctx, b, l, inTree)
+		if err == nil && !isCertain && l.stat(treePath) == nil {
+			err = list(ctx, b, l, treePath)
 		}
 		if err != nil {
 			return err
@@ -76,8 +77,8 @@ func (t *Tree) Refresh(ctx context.Context) error {
 }
 
 // connect returns the bucket of a selected path. The caller holds t.refreshing.
-func (t *Tree) connect(ctx context.Context, inTree string) (rangedBucket, error) {
-	root, _, _ := strings.Cut(inTree, "/")
+func (t *Tree) connect(ctx context.Context, treePath string) (rangedBucket, error) {
+	root, _, _ := strings.Cut(treePath, "/")
 	if b := t.buckets[root]; b != nil {
 		return b, nil
 	}
@@ -110,9 +111,9 @@ func list(ctx context.Context, b bucket.Bucket, l *listing, prefix string) error
 	return l.add(root, prefix, objects)
 }
 
-// probe adds a prefix outside the selection to the listing. A prefix that may not be listed counts as empty. The caller
+// listOnDemand adds a prefix outside the selection to the listing. A prefix that may not be listed counts as empty. The caller
 // holds t.mu.
-func (t *Tree) probe(prefix string) {
+func (t *Tree) listOnDemand(prefix string) {
 	root, _, isBelow := strings.Cut(prefix, "/")
 	b := t.buckets[root]
 	if b == nil || !isBelow || t.listing.err != nil {
@@ -120,7 +121,7 @@ func (t *Tree) probe(prefix string) {
 	}
 	switch err := list(t.ctx, b, t.listing, prefix); {
 	case err == nil:
-	case batch.KindOf(err) == batch.Permanent:
+	case batch.KindOf(err) == batch.Permanent, batch.CodeOf(err) == batch.CodeUnauthorized:
 		_ = t.listing.add(root, prefix, nil) // only objects can fail
 	default:
 		t.listing.err = err
@@ -143,13 +144,13 @@ func (t *Tree) Requests() int {
 
 // Stat implements filetree.Tree.
 func (t *Tree) Stat(name string) (fs.FileInfo, error) {
-	inTree := filepath.ToSlash(name)
+	treePath := filepath.ToSlash(name)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.listing.stat(inTree) == nil {
-		t.probe(inTree)
+	if t.listing.stat(treePath) == nil {
+		t.listOnDemand(treePath)
 	}
-	if info := t.listing.stat(inTree); info != nil {
+	if info := t.listing.stat(treePath); info != nil {
 		return info, nil
 	}
 	return nil, &fs.PathError{Op: "stat", Path: name, Err: cmp.Or(t.listing.err, fs.ErrNotExist)}
@@ -160,24 +161,24 @@ func (t *Tree) Lstat(name string) (fs.FileInfo, error) { return t.Stat(name) }
 
 // ReadDir implements filetree.Tree. A directory that does not exist is empty.
 func (t *Tree) ReadDir(name string) ([]fs.DirEntry, error) {
-	inTree := filepath.ToSlash(name)
+	treePath := filepath.ToSlash(name)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.probe(inTree + "/")
-	return t.listing.readDir(inTree)
+	t.listOnDemand(treePath + "/")
+	return t.listing.readDir(treePath)
 }
 
 // Glob implements filetree.Tree for the selected patterns. It returns no directories.
 func (t *Tree) Glob(pattern string) (names []string, _ error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for inTree := range t.listing.objects { // order: sorted below
-		isMatch, err := path.Match(filepath.ToSlash(pattern), inTree)
+	for treePath := range t.listing.objects { // order: sorted below
+		isMatch, err := path.Match(filepath.ToSlash(pattern), treePath)
 		if err != nil {
 			return nil, err
 		}
 		if isMatch {
-			names = append(names, filepath.FromSlash(inTree))
+			names = append(names, filepath.FromSlash(treePath))
 		}
 	}
 	slices.Sort(names)
@@ -197,7 +198,42 @@ func (t *Tree) Open(name string) (filetree.File, error) {
 	root, _, _ := strings.Cut(filepath.ToSlash(name), "/")
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return bucketport.NewReader(t.ctx, t.buckets[root], object.Object, t.ahead), nil
+	return file{bucketport.NewReader(t.ctx, t.buckets[root], object.Object, t.ahead), t}, nil
+}
+
+// file is an open object that tells its tree of transient failures.
+type file struct {
+	*bucketport.Reader
+	tree *Tree
+}
+
+func (f file) Read(p []byte) (int, error) {
+	n, err := f.Reader.Read(p)
+	return n, f.tree.noteRead(err)
+}
+
+func (f file) ReadAt(p []byte, offset int64) (int, error) {
+	n, err := f.Reader.ReadAt(p, offset)
+	return n, f.tree.noteRead(err)
+}
+
+// noteRead records the result of a read, and returns it.
+func (t *Tree) noteRead(err error) error {
+	if failure, ok := errors.AsType[*batch.Error](err); ok && batch.KindOf(failure) != batch.Permanent {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.readErr = err
+	}
+	return err
+}
+
+// TakeReadErr returns a transient failure of any open file since the previous call.
+func (t *Tree) TakeReadErr() error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	err := t.readErr
+	t.readErr = nil
+	return err
 }
 
 // ReadFile implements filetree.Tree.

@@ -46,11 +46,11 @@ func (s *Selection) add(where string) error {
 	if u.Host == "" && u.Scheme != "file" {
 		return misconfigured(errors.New("the URL has no bucket name"), "write it as "+u.Scheme+"://bucket/prefix")
 	}
-	inTree := PathOf(where)
+	treePath := PathOf(where)
 	if strings.HasSuffix(u.Path, "/") || u.Path == "" {
-		s.directories = append(s.directories, inTree)
+		s.directories = append(s.directories, treePath)
 	}
-	s.Paths = append(s.Paths, inTree)
+	s.Paths = append(s.Paths, treePath)
 
 	root := rootOf(u)
 	u.Path = "/"
@@ -82,11 +82,11 @@ func rootOf(u *url.URL) string {
 
 // prefixOf returns what the paths of all objects that one of s.Paths can name begin with. isCertain is false for a name
 // that may be an object or a directory.
-func (s *Selection) prefixOf(inTree string) (prefix string, isCertain bool) {
-	if i := strings.IndexAny(inTree, `*?[\`); i >= 0 {
-		return inTree[:i], true
+func (s *Selection) prefixOf(treePath string) (prefix string, isCertain bool) {
+	if i := strings.IndexAny(treePath, `*?[\`); i >= 0 {
+		return treePath[:i], true
 	}
-	return inTree + "/", slices.Contains(s.directories, inTree)
+	return treePath + "/", slices.Contains(s.directories, treePath)
 }
 
 func misconfigured(err error, remedy string) error {

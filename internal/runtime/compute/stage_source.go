@@ -343,7 +343,7 @@ func Reread(ctx context.Context, em emitter.Emitter, txid batch.Txid, e *txstate
 		in.addChunk(c)
 		return yield(c)
 	})
-	if got := in.result(); err == nil && got != e.Input {
+	if got := in.result(); err == nil && !isSameInput(got, e.Input) {
 		return changedInput(txid, e, got)
 	}
 	return err

@@ -80,7 +80,8 @@ func (r *run) survey(ctx context.Context, how *Filling, tables []txstate.StaticV
 		}
 		if s.Survey == nil {
 			return nil, batch.NewError(batch.Permanent, batch.CodeConfiguration, "replay",
-				fmt.Errorf("source %s cannot report which offsets it holds", s.ID), "implement its Survey method, or let the state begin empty")
+				fmt.Errorf("source %s can be read again only through the ledger, which no longer has all its batches", s.ID),
+				"let the state begin empty, or declare the source again under a new name; in Go, a source can implement emitter.Surveyed")
 		}
 		all, err := s.Survey(ctx, plan.Env{Logger: r.o.Logger.With("source", s.ID)}, emitter.SurveyQuery{})
 		if err != nil {

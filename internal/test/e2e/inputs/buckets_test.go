@@ -60,6 +60,21 @@ CREATE MATERIALIZED VIEW daily AS SELECT day, count(id) AS n FROM orders GROUP B
 	verifies(j)
 }
 
+func TestARenamedParquetObjectDoesNotCountTwice(t *testing.T) {
+	s3 := s3test.New(t)
+	content := inParquet(t, order{1, 4, "a"})
+	s3.Put("orders/a.parquet", content)
+	j := bucketJob(t, s3, `
+CREATE TABLE orders (id int) WITH (connector = 'file', paths = 'BUCKET/orders/', format = 'parquet');
+CREATE MATERIALIZED VIEW total AS SELECT count(*) AS n FROM orders;
+`)
+	j.Run(0)
+	s3.Delete("orders/a.parquet")
+	s3.Put("orders/done/b.parquet", content)
+	j.HaltsWith(batch.CodeFileChanged).Says("counted twice", "move the object away")
+	j.Holds("total", "1")
+}
+
 func TestTheRemediesForAReplacedObjectWork(t *testing.T) {
 	s3 := s3test.New(t)
 	s3.Put("in/a.csv", "n\n1\n2\n")
