@@ -29,9 +29,9 @@ type Input struct {
 	// Discard makes WriteInput first delete the segments from number DiscardFrom on.
 	Discard     bool
 	DiscardFrom uint64
-	// Keys are written by WriteInput. Unless FirstPeriod is zero, it also deletes the keys of all periods before that.
-	Keys        []InputKey
-	FirstPeriod uint64
+	// Keys are written by WriteInput. Unless ExpireKeysBefore is zero, it also deletes the keys of all periods before that.
+	Keys             []InputKey
+	ExpireKeysBefore uint64
 }
 
 // InputSegment is one segment of an Input.

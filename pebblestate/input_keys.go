@@ -18,9 +18,9 @@ type InputKey struct {
 }
 
 func (w *writer) putInputKeys(in *Input) error {
-	if in.FirstPeriod > 0 {
+	if in.ExpireKeysBefore > 0 {
 		from := inputPrefix(inputIdempotency, in.Log)
-		if err := w.b.DeleteRange(from, inputKey(inputIdempotency, in.Log, in.FirstPeriod), nil); err != nil {
+		if err := w.b.DeleteRange(from, inputKey(inputIdempotency, in.Log, in.ExpireKeysBefore), nil); err != nil {
 			return err
 		}
 	}
@@ -37,10 +37,10 @@ func ReadInputKey(s *Snapshot, log string, period uint64, key []byte) (value []b
 	return s.db.read(s.v, append(inputKey(inputIdempotency, log, period), key...))
 }
 
-// CopyInputKeys adds the idempotency keys of another store to db.
-func CopyInputKeys(ctx context.Context, db *DB, from *Snapshot) error {
+// CopyInputKeys adds to db those idempotency keys of another store's log whose values isKept accepts.
+func CopyInputKeys(ctx context.Context, db *DB, from *Snapshot, log string, isKept func(value []byte) bool) error {
 	const writeBytes = 4 << 20
-	prefix := []byte{kindInput, inputIdempotency}
+	prefix := inputPrefix(inputIdempotency, log)
 	it, err := snapshotOf(from.v).NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: prefix, UpperBound: enc.PrefixEnd(prefix)})
 	if err != nil {
 		return from.db.failedRead(err)
@@ -48,6 +48,9 @@ func CopyInputKeys(ctx context.Context, db *DB, from *Snapshot) error {
 	for it.First(); it.Valid() && err == nil; {
 		err = store{db}.write(ctx, func(w *writer) (func(), error) {
 			for ; it.Valid() && w.b.Len() < writeBytes; it.Next() {
+				if !isKept(it.Value()) {
+					continue
+				}
 				if err := w.set(it.Key(), it.Value()); err != nil {
 					return nil, err
 				}

@@ -13,8 +13,8 @@ import (
 )
 
 // When a journal is added to a pipeline that has run, a replica with an empty directory may start first and begin the
-// journal. The journal is unused until a batch is recorded or committed in it. No result of it has left the process
-// until then, so the real store may replace it.
+// journal. The journal is unused until a batch is recorded or committed in it, or until it keeps input, which may have
+// been acknowledged. Nothing has left the process until then, so the real store may replace it.
 
 // hasBatches reports whether the database has a recorded or a committed batch.
 func (db *DB) hasBatches() bool { return db.rec.committed.txid > 0 || len(db.rec.recorded) > 0 }
@@ -60,7 +60,7 @@ func (db *DB) replaceUnused(ctx context.Context, head txstate.JournalHead) error
 	return db.attach(ctx, head)
 }
 
-// hasRecordedBatch reports whether the store in a journal has a batch that is recorded but not committed.
+// hasRecordedBatch reports whether the store in a journal has a batch that is recorded but not committed, or kept input.
 func hasRecordedBatch(o *Options, v txstate.JournalView) (bool, error) {
 	var scan recordedScan
 	if err := scan.read(o, v.Image(), txstate.Mark{}); err != nil {
@@ -75,7 +75,7 @@ func hasRecordedBatch(o *Options, v txstate.JournalView) (bool, error) {
 	return len(scan.keys) > 0, nil
 }
 
-// recordedScan follows the keys of the recorded batches through the records of a journal.
+// recordedScan follows the keys of the recorded batches and of kept input through the records of a journal.
 type recordedScan struct {
 	keys  [][]byte
 	image txstate.Mark // the mark at which the image was taken
@@ -116,7 +116,7 @@ func (s *recordedScan) apply(repr []byte) error {
 			s.keys = slices.DeleteFunc(s.keys, func(k []byte) bool {
 				return bytes.Compare(key, k) <= 0 && bytes.Compare(k, value) < 0
 			})
-		case bytes.HasPrefix(key, []byte{kindRecorded}):
+		case bytes.HasPrefix(key, []byte{kindRecorded}), isSegmentKey(key):
 			s.keys = append(s.keys, bytes.Clone(key))
 		case bytes.Equal(key, keyMark) && s.image.Offset == 0:
 			if s.image, err = decodeMark(value); err != nil {

@@ -12,6 +12,7 @@
 package httpsource
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/tridentd/tridentd/batch"
@@ -71,6 +72,7 @@ func (Source) Open(string, emitter.Framing, emitter.Env) (emitter.Emitter, error
 // Posting is for the engine.
 func (s Source) Posting() *posting.Settings {
 	s.format.Compression = "none"
+	s.format.HeaderLine = cmp.Or(s.format.HeaderLine, 1) // lines above a detected header would be dropped without notice
 	reader := file.Paths().WithFormat(s.format).Expect(s.content).(file.Source)
 	split := func(body []byte, isCSV bool, yield func(*batch.Chunk) error) error {
 		if isCSV {

@@ -14,8 +14,8 @@ import (
 	"github.com/tridentd/tridentd/internal/base/posting"
 )
 
-// poster is a Backend that takes posted records.
-type poster interface {
+// postBackend is a Backend that takes posted records.
+type postBackend interface {
 	Post(context.Context, posting.Request) (posting.Receipt, error)
 }
 
@@ -28,7 +28,6 @@ var refusalStatus = map[posting.Reason]int{
 	posting.Malformed:   http.StatusBadRequest,
 	posting.TooLarge:    http.StatusRequestEntityTooLarge,
 	posting.Busy:        http.StatusTooManyRequests,
-	posting.KeyReused:   http.StatusUnprocessableEntity,
 }
 
 // post serves POST /api/v1/sources/NAME. The right to post is not among the roles, because it includes no other.
@@ -43,7 +42,7 @@ func (s *Server) post(w http.ResponseWriter, r *http.Request) {
 	needs(s, s.takePost)(w, r)
 }
 
-func (s *Server) takePost(b poster, w http.ResponseWriter, r *http.Request) {
+func (s *Server) takePost(b postBackend, w http.ResponseWriter, r *http.Request) {
 	// Not every ResponseWriter has deadlines.
 	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(postTimeout))
 	var receipt posting.Receipt

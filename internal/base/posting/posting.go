@@ -66,7 +66,6 @@ const (
 	Malformed                 // the body cannot be decoded
 	TooLarge                  // it exceeds MaxRequest
 	Busy                      // the backlog or the memory for bodies is full
-	KeyReused                 // the key has been used for another body
 )
 
 // Refusal is the error of a request of which no record was taken.

@@ -16,10 +16,13 @@ func init() {
 			Doc: "While this much waits on disk for a batch, requests get the status 429.",
 		},
 	}
+	optional := []connector.Setting{
+		{Name: "optional_columns", Kind: connector.List, Item: &connector.Setting{Kind: connector.String}, Doc: "CSV: columns that are null if missing."},
+	}
 	connector.Sources.Register(connector.Entry[emitter.Source]{
 		Name:     "http",
 		Doc:      "Records that clients post to `/api/v1/sources/NAME`. See [Post events over HTTP](../guide/posting.md).",
-		Settings: slices.Concat(limits, CSVSettings()),
+		Settings: slices.Concat(limits, CSVSettings(), optional),
 		New:      newHTTPSource,
 	})
 	builtinTraits["http"] = Traits{CSV: true, Decode: func(connector.Value) string { return "json" }}

@@ -120,7 +120,7 @@ func (b *reader) source(name string, n *setting.Node) *Source {
 		s.FailsViews = own.Str() == FailView
 	}
 	s.connector, s.Settings = n.Operator()
-	isPolicyStated := n.Has("on_bad_record") || b.d.Settings.Get("on_bad_record").Str() == "stop"
+	isPolicyStated := n.Has("on_bad_record") || b.d.Settings.Has("on_bad_record")
 	if s.TakesPosts() && s.OnBad == plan.Stop && !isPolicyStated { // one client must not stop the pipeline
 		s.OnBad = plan.Skip
 		s.FailsViews = false

@@ -20,7 +20,6 @@ import (
 	"github.com/tridentd/tridentd/internal/operate/sdnotify"
 	"github.com/tridentd/tridentd/internal/runtime/run"
 	"github.com/tridentd/tridentd/internal/server"
-	"github.com/tridentd/tridentd/pebblestate"
 )
 
 // Runner runs a pipeline with its HTTP interface, progress display and signal handling. Flags set its fields.
@@ -248,9 +247,10 @@ func (r *Runner) runOnce(
 	}
 	log := cmp.Or(quiet, r.logger(logs))
 	s.log.Store(&log)
-	// StartOver examines the posted records of a store. Without one, the run examines the savepoints and mirrors.
-	discardsPosted := r.discardPosted || r.startOver && pebblestate.Present(t.Dir)
+	discardsPosted := r.discardPosted
 	if r.startOver {
+		// StartOver examines the posted records of a store that has run. Otherwise the run examines the savepoints and mirrors.
+		discardsPosted = discardsPosted || t.Plan.TakesPosts() && datadir.HasPositions(ctx, t)
 		if err := t.Restoring(ctx, func() error { return datadir.StartOver(ctx, t, r.discardPosted) }); err != nil {
 			return nil, err
 		}

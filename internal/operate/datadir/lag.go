@@ -85,7 +85,7 @@ func checkPosition(s *emitter.Survey, p batch.Position) error {
 // Lags queries the sources and returns the lag of every partition. If some lag is unknown because a query fails or a
 // position is invalid, it also returns those errors.
 func Lags(ctx context.Context, t *Target, st *Head) ([]Lag, error) {
-	surveyed := slices.DeleteFunc(slices.Clone(t.Plan.Sources), func(s *plan.Source) bool { return s.Received != nil })
+	surveyed := slices.DeleteFunc(slices.Clone(t.Plan.Sources), func(s *plan.Source) bool { return s.Received != nil || s.Survey == nil })
 	all := exec.Survey(ctx, surveyed, st.Positions, emitter.SurveyQuery{Oldest: true})
 	saved := map[batch.Partition]batch.Position{}
 	for _, p := range st.Positions {

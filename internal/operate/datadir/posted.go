@@ -7,6 +7,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
 	"github.com/tridentd/tridentd/internal/runtime/inbox"
+	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/pebblestate"
 )
 
@@ -24,8 +25,8 @@ func countPosted(ctx context.Context, db *pebblestate.DB) (counts postedCounts, 
 	return counts, err
 }
 
-// beyond returns how many of the records another store lacks.
-func (c postedCounts) beyond(other postedCounts) (records int64) {
+// missingFrom returns how many of the records another store lacks.
+func (c postedCounts) missingFrom(other postedCounts) (records int64) {
 	for log, n := range c { // order: a sum
 		records += max(n-other[log], 0)
 	}
@@ -53,16 +54,25 @@ func checkStartOver(ctx context.Context, t *Target) error {
 		}
 		isKnown = isKnown && err == nil
 	}
-	records := counts.beyond(nil)
+	records := counts.missingFrom(nil)
 	if records == 0 && (isKnown || !t.Plan.TakesPosts()) {
 		return nil
 	}
 	return discardError(records, phrase.Of("to start over without them, also pass %s", cmdline.DiscardPosted))
 }
 
-// keepPosted refuses the restored store in dir if it lacks posted records of the store that it replaces. If it lacks none,
-// it gets that store's idempotency keys, so that a repeated request still adds nothing.
-func (r *restore) keepPosted(ctx context.Context, dir string) error {
+// HasPositions reports whether the data directory has a store that has begun to read a source. A refused start leaves one
+// that has not.
+func HasPositions(ctx context.Context, t *Target) bool {
+	head, err := ReadHead(ctx, t)
+	return err == nil && len(head.Positions) > 0
+}
+
+// checkPosted refuses the restored store in dir if it may lack posted records of the store that it replaces.
+func (r *restore) checkPosted(ctx context.Context, dir string) error {
+	if r.o.DiscardPosted {
+		return nil
+	}
 	var old *pebblestate.DB
 	if r.swap.Held() != nil { // a corrupt store must not prevent a restore
 		old, _ = pebblestate.Open(ctx, pebblestate.Options{Dir: r.Dir, ReadOnly: true, CacheBytes: offlineCache, Lock: r.swap.Held()})
@@ -72,28 +82,29 @@ func (r *restore) keepPosted(ctx context.Context, dir string) error {
 		defer old.Close() //nolint:errcheck // nothing was written
 		had, _ = countPosted(ctx, old)
 	}
+	mayDiscard := discardError(0, phrase.Of("to accept the loss of any that the restored store lacks, pass %s", cmdline.DiscardPosted))
 	isUnknown := r.Plan.Journal != nil || had == nil && r.swap.Held() != nil
-	if isUnknown && r.Plan.TakesPosts() && !r.o.DiscardPosted {
-		return discardError(0, phrase.Of("to accept the loss of any that the restored store lacks, pass %s", cmdline.DiscardPosted))
+	if isUnknown && r.Plan.TakesPosts() {
+		return mayDiscard
 	}
 	if len(had) == 0 {
 		return nil
+	}
+	// The counts of two histories say nothing about their records.
+	if isSameHistory, _ := replay.InHistory(ctx, old, &r.from); !isSameHistory && r.from.Txid > 0 {
+		return mayDiscard
 	}
 	restored, err := r.open(ctx, dir)
 	if err != nil {
 		return err
 	}
-	defer restored.Close() //nolint:errcheck // its writes are synced
+	defer restored.Close() //nolint:errcheck // nothing was written
 	has, err := countPosted(ctx, restored)
-	switch lost := had.beyond(has); {
-	case err != nil:
+	lost := had.missingFrom(has)
+	if err != nil || lost == 0 {
 		return err
-	case lost == 0:
-		return withSnapshot(old, func(snap *pebblestate.Snapshot) error { return pebblestate.CopyInputKeys(ctx, restored, snap) })
-	case !r.o.DiscardPosted:
-		_, last := old.Ledger()
-		return discardError(lost, phrase.Of("to keep those that have been processed, restore with %s; to accept the loss, pass %s",
-			cmdline.ToTxid.Set(last), cmdline.DiscardPosted))
 	}
-	return nil
+	_, last := old.Ledger()
+	return discardError(lost, phrase.Of("to keep them, restore with %s; to accept the loss, pass %s",
+		cmdline.ToTxid.Set(last), cmdline.DiscardPosted))
 }

@@ -48,6 +48,9 @@ func Repair(ctx context.Context, t *Target, timeout time.Duration, approve func(
 				t.notef("%s could not be compared with the store: %v", s.Sink, s.Err)
 			}
 		}
+		if t.Plan.TakesPosts() {
+			t.notef("records that clients have posted since txid %d may be lost: they must send them again", loss.Intact)
+		}
 		return approve(loss)
 	})
 	return repaired, cmdline.UsageIfConfiguration(err)

@@ -14,6 +14,7 @@ import (
 	"github.com/tridentd/tridentd/internal/base/platform"
 	"github.com/tridentd/tridentd/internal/base/scratch"
 	"github.com/tridentd/tridentd/internal/base/sorting"
+	"github.com/tridentd/tridentd/internal/runtime/inbox"
 	"github.com/tridentd/tridentd/internal/runtime/replay"
 	"github.com/tridentd/tridentd/pebblestate"
 	"github.com/tridentd/tridentd/savepoint"
@@ -159,7 +160,12 @@ func (t *Target) keepReplayed(ctx context.Context, original *pebblestate.DB, dir
 	if err != nil {
 		return err
 	}
-	err = withSnapshot(original, func(from *pebblestate.Snapshot) error { return pebblestate.CopyOutboxes(ctx, db, from) })
+	err = withSnapshot(original, func(from *pebblestate.Snapshot) error {
+		if err := pebblestate.CopyOutboxes(ctx, db, from); err != nil || !t.Plan.TakesPosts() {
+			return err
+		}
+		return inbox.CopyInput(ctx, db, from)
+	})
 	if err := errors.Join(err, ensureBase(ctx, db), db.Close()); err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/internal/base/cmdline"
 	"github.com/tridentd/tridentd/internal/base/phrase"
+	"github.com/tridentd/tridentd/internal/plan"
 	"github.com/tridentd/tridentd/internal/runtime/exec"
 	"github.com/tridentd/tridentd/internal/runtime/reset"
 	"github.com/tridentd/tridentd/txstate"
@@ -93,6 +94,9 @@ func PlanReset(ctx context.Context, t *Target, o ResetOptions) (*Reset, error) {
 	sources, err := t.sources(o.Source)
 	if err != nil {
 		return nil, err
+	}
+	if o.Source == "" && slices.ContainsFunc(sources, hasOffsets) {
+		sources = slices.DeleteFunc(sources, func(s *plan.Source) bool { return !hasOffsets(s) })
 	}
 	for _, s := range sources {
 		if len(head.of(s.ID, true)) == 0 {
@@ -240,3 +244,6 @@ func (to ResetTo) move(s *emitter.Survey, saved []txstate.SavedPosition, committ
 	}
 	return m, nil
 }
+
+// hasOffsets reports whether a source has offsets that a user can choose. Posted records and Iceberg tables have none.
+func hasOffsets(s *plan.Source) bool { return s.Survey != nil || s.Received != nil }

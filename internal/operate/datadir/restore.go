@@ -128,7 +128,7 @@ func (r *restore) build(ctx context.Context, dir string) (err error) {
 			return cmdline.UsageIfConfiguration(err)
 		}
 	}
-	if err := r.keepPosted(ctx, dir); err != nil {
+	if err := r.checkPosted(ctx, dir); err != nil {
 		return err
 	}
 	var old txstate.Snapshot
@@ -187,10 +187,7 @@ func (r *restore) rollForward(ctx context.Context, dir string, to batch.Txid) er
 		if err := pebblestate.CopyOutboxes(ctx, restored, old); err != nil || !keepsInput {
 			return err
 		}
-		if err := inbox.BeginPostsOf(ctx, restored, old); err != nil {
-			return err
-		}
-		return pebblestate.CopyInput(ctx, restored, old)
+		return inbox.CopyInput(ctx, restored, old)
 	})
 	return errors.Join(err, restored.Close())
 }

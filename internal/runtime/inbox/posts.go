@@ -89,13 +89,13 @@ func (p *Posts) Open(ctx context.Context, saved []batch.Position, _ bool) ([]bat
 	if err != nil {
 		return nil, err
 	}
-	at := batch.Position{Partition: batch.Partition{Source: p.source, Topic: p.freeTopic()}, LeaderEpoch: batch.NoEpoch}
+	at := batch.Position{Partition: batch.Partition{Source: p.source, Topic: p.unusedTopic()}, LeaderEpoch: batch.NoEpoch}
 	own := slices.IndexFunc(saved, func(at batch.Position) bool { return notes[postsLog(at.Topic)].IsPosts })
 	if own >= 0 {
 		at = saved[own]
 	}
 	p.partition = at.Partition
-	if err := p.recover(ctx, snap, at.Next); err != nil {
+	if err := p.loadWaiting(ctx, snap, at.Next); err != nil {
 		return nil, err
 	}
 	if own >= 0 {
@@ -108,8 +108,8 @@ func (p *Posts) Open(ctx context.Context, saved []batch.Position, _ bool) ([]bat
 	return []batch.Position{at}, pebblestate.WriteInput(ctx, p.cfg.DB(), pebblestate.Input{Log: p.log(), Note: postsNote})
 }
 
-// freeTopic returns the source's name, with a number if a partition has that topic, as that of a renamed source does.
-func (p *Posts) freeTopic() string {
+// unusedTopic returns the source's name, with a number if a partition has that topic, as that of a renamed source does.
+func (p *Posts) unusedTopic() string {
 	topic := p.source
 	hasTopic := func(at txstate.SavedPosition) bool { return at.Topic == topic }
 	for n := 2; slices.ContainsFunc(p.cfg.Saved, hasTopic); n++ {
@@ -120,8 +120,8 @@ func (p *Posts) freeTopic() string {
 
 func (p *Posts) log() string { return postsLog(p.partition.Topic) }
 
-// recover finds the segments with records from a committed offset on.
-func (p *Posts) recover(ctx context.Context, snap *pebblestate.Snapshot, committed int64) error {
+// loadWaiting finds the segments with records from a committed offset on.
+func (p *Posts) loadWaiting(ctx context.Context, snap *pebblestate.Snapshot, committed int64) error {
 	read, err := pebblestate.InputRead(ctx, snap, p.log())
 	if err != nil {
 		return err

@@ -80,7 +80,7 @@ func (p *Posts) decode(body []byte) (*post, error) {
 	defer p.checkers.Put(checker)
 	request := &post{records: make([]byte, 0, len(body)+len(body)/32+8), done: make(chan struct{})}
 	err := source.Posted.Split(body, source.Framing == emitter.CSV, func(c *batch.Chunk) error {
-		if request.count == 0 {
+		if request.count == 0 && len(c.Records) > 0 {
 			request.layout = layout{slices.Clone(c.Fields), batch.CloneHeaders(c.Records[0].Headers)}
 		}
 		for i := range c.Records {
@@ -122,7 +122,7 @@ func (p *Posts) writeAll() {
 		w := postsWrite{Posts: p, now: p.cfg.Now(), keys: map[string][]byte{}}
 		w.period = uint64(w.now.Unix() / int64(posting.KeyLifetime/time.Second))
 		if w.period != expiredIn {
-			w.input.FirstPeriod = max(w.period, 1) - 1
+			w.input.ExpireKeysBefore = max(w.period, 1) - 1
 		}
 		err := w.run(group)
 		if err == nil && len(w.segments) > 0 {
@@ -212,7 +212,7 @@ func (w *postsWrite) take(snap *pebblestate.Snapshot, request *post) error {
 	w.append(request, start)
 	request.receipt.Records = request.count
 	if request.key != nil {
-		value := enc.AppendVarint(enc.AppendUint64(nil, request.digest), request.count)
+		value := keyedRequest{request.digest, request.count, w.segments[len(w.segments)-1].end}.encode()
 		w.keys[string(request.key)] = value
 		w.input.Keys = append(w.input.Keys, pebblestate.InputKey{Period: w.period, Key: request.key, Value: value})
 	}
@@ -234,12 +234,12 @@ func (w *postsWrite) findKey(snap *pebblestate.Snapshot, key []byte) ([]byte, er
 }
 
 func answerRepeated(request *post, stored []byte) (posting.Receipt, error) {
-	r := enc.NewReader(stored)
-	if r.Uint64() != request.digest {
-		return posting.Receipt{}, posting.Refuse(posting.KeyReused, errors.New("this Idempotency-Key has been used for another body"),
+	first := decodeKeyed(stored)
+	if first.digest != request.digest {
+		return posting.Receipt{}, posting.Refuse(posting.Malformed, errors.New("this Idempotency-Key has been used for another body"),
 			"give each request its own key, and repeat a request unchanged")
 	}
-	return posting.Receipt{Records: r.Varint(), IsRepeated: true}, nil
+	return posting.Receipt{Records: first.records, IsRepeated: true}, nil
 }
 
 // append adds the records of a request to the last segment, or to a new one. start is the offset of the write's first record.

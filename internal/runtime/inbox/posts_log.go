@@ -72,6 +72,24 @@ func decodePosted(log string, number uint64, data []byte) (s postedSegment, _ er
 	return s, nil
 }
 
+// keyedRequest is what is stored for an idempotency key.
+type keyedRequest struct {
+	digest  uint64 // of the body
+	records int64
+	end     int64 // the offset after its last record
+}
+
+func (k keyedRequest) encode() []byte {
+	b := enc.AppendUint64(nil, k.digest)
+	b = enc.AppendVarint(b, k.records)
+	return enc.AppendVarint(b, k.end)
+}
+
+func decodeKeyed(data []byte) keyedRequest {
+	r := enc.NewReader(data)
+	return keyedRequest{digest: r.Uint64(), records: r.Varint(), end: r.Varint()}
+}
+
 // scanPosts calls visit for the segments of a log that no committed batch has read to their ends, and for the one before
 // them. It returns the number of the next segment.
 func scanPosts(
@@ -184,33 +202,4 @@ func (s *postedSegment) yield(of batch.Range, c *batch.Chunk, yield func(*batch.
 		}
 	}
 	return nil
-}
-
-// CountPosted returns how many records a store has ever acknowledged, by log.
-func CountPosted(ctx context.Context, snap *pebblestate.Snapshot) (map[string]int64, error) {
-	notes, err := readAllNotes(ctx, snap)
-	if err != nil {
-		return nil, err
-	}
-	counts := map[string]int64{}
-	for log, n := range notes { // order: a map is made
-		if !n.IsPosts {
-			continue
-		}
-		if _, err := scanPosts(ctx, snap, log, func(_ uint64, s *postedSegment) { counts[log] = s.end }); err != nil {
-			return nil, err
-		}
-	}
-	return counts, nil
-}
-
-// BeginPostsOf makes db have the logs of posted records that another store has, so that pebblestate.CopyInput fills them.
-func BeginPostsOf(ctx context.Context, db *pebblestate.DB, other *pebblestate.Snapshot) error {
-	notes, err := readAllNotes(ctx, other)
-	for log, n := range notes { // order: the logs are independent
-		if n.IsPosts && err == nil {
-			err = pebblestate.WriteInput(ctx, db, pebblestate.Input{Log: log, Note: postsNote})
-		}
-	}
-	return err
 }

@@ -31,8 +31,8 @@ type guard struct {
 	pipeline string
 	fresh    bool // the user has asked to start over
 	log      hclog.Logger
-	// keepsPosted says that the pipeline takes posted records, and that the user has not agreed to discard them.
-	keepsPosted bool
+	// mustKeepPosted says that the pipeline takes posted records, and that the user has not agreed to discard them.
+	mustKeepPosted bool
 
 	savepoints string // the location of scheduled savepoints; empty if they are not checked
 }
@@ -51,7 +51,7 @@ func (g guard) check(ctx context.Context, db identified) error {
 	}
 	empty := snap.Txid == 0 && len(snap.Positions) == 0 && len(snap.Recorded) == 0
 	switch {
-	case g.fresh && empty && g.keepsPosted && batch.CodeOf(g.neverRan(ctx)) == batch.CodeStoreMissing:
+	case g.fresh && empty && g.mustKeepPosted && batch.CodeOf(g.neverRan(ctx)) == batch.CodeStoreMissing:
 		return phrase.NewError(batch.Permanent, batch.CodeStoreMissing, "start",
 			errors.New("the pipeline has run before, and a fresh start would discard the records that were posted to it"),
 			phrase.Of("restore a savepoint, or bring the data directory back; to begin without those records, also pass %s",

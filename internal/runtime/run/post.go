@@ -2,6 +2,7 @@ package run
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,7 +22,7 @@ import (
 // minBodyMemory is the least that the bodies of all running posts may take together.
 const minBodyMemory = 32 << 20
 
-var errNoPosts = batch.NewError(batch.Transient, batch.CodeUnavailable, "post",
+var errNotRunning = batch.NewError(batch.Transient, batch.CodeUnavailable, "post",
 	errors.New("this process does not run the batches at present, so it has taken no record"), "post to the leader, once it is ready")
 
 // Post stores the records of a request, and returns once they are durable. It waits while the run starts or reloads.
@@ -39,7 +40,7 @@ func (s *Supervisor) Post(ctx context.Context, r posting.Request) (posting.Recei
 	for {
 		st, err := s.freshness.running(ctx)
 		if err != nil {
-			return posting.Receipt{}, errNoPosts
+			return posting.Receipt{}, errNotRunning
 		}
 		if source, err = postedSource(st.plan, r); err != nil {
 			return posting.Receipt{}, err
@@ -49,7 +50,7 @@ func (s *Supervisor) Post(ctx context.Context, r posting.Request) (posting.Recei
 			return receipt, err
 		}
 		if delay.Sleep(ctx, stalledPoll) != nil {
-			return posting.Receipt{}, errNoPosts
+			return posting.Receipt{}, errNotRunning
 		}
 	}
 }
@@ -76,19 +77,24 @@ func postedSource(p *plan.Plan, r posting.Request) (*plan.Source, error) {
 
 // postedBody reads a body within its own limit, and within the memory for all bodies.
 type postedBody struct {
-	from  io.Reader
-	limit int64
-	total *atomic.Int64 // the bytes of all bodies
-	read  int64
+	from    io.Reader
+	limit   int64
+	total   *atomic.Int64 // the bytes of all bodies
+	read    int64
+	charged int64 // its share of total
 }
 
 // readAll returns the body, whose length is known if it is positive.
 func (b *postedBody) readAll(length int64) ([]byte, error) {
-	const mostUnread = 1 << 20 // a client that announces a large body must not get its memory for nothing
+	const maxPreallocated = 256 << 10 // the rest is allocated as it arrives
 	if length > b.limit {
 		return nil, b.tooLarge()
 	}
-	content := bytes.NewBuffer(make([]byte, 0, min(max(length, 0), mostUnread)+bytes.MinRead))
+	preallocated := min(max(length, 0), maxPreallocated)
+	if err := b.charge(preallocated); err != nil {
+		return nil, err
+	}
+	content := bytes.NewBuffer(make([]byte, 0, preallocated+bytes.MinRead))
 	_, err := content.ReadFrom(b)
 	if _, isRefusal := errors.AsType[*posting.Refusal](err); err != nil && !isRefusal {
 		err = posting.Refuse(posting.Malformed, fmt.Errorf("the body cannot be read after %d bytes: %w", b.read, err),
@@ -100,13 +106,20 @@ func (b *postedBody) readAll(length int64) ([]byte, error) {
 func (b *postedBody) Read(p []byte) (int, error) {
 	n, err := b.from.Read(p)
 	b.read += int64(n)
-	switch total := b.total.Add(int64(n)); {
-	case b.read > b.limit:
+	if b.read > b.limit {
 		return n, b.tooLarge()
-	case total > max(minBodyMemory, 2*b.limit):
-		return n, posting.Refuse(posting.Busy, errors.New("too many large requests are being read"), "retry in a moment")
 	}
-	return n, err
+	return n, cmp.Or(b.charge(b.read), err)
+}
+
+// charge raises the body's share of the memory to a size, and fails if all bodies together then have too much.
+func (b *postedBody) charge(size int64) error {
+	added := max(size-b.charged, 0)
+	b.charged += added
+	if total := b.total.Add(added); added > 0 && total > max(minBodyMemory, 2*b.limit) {
+		return posting.Refuse(posting.Busy, errors.New("too many large requests are being read"), "retry in a moment")
+	}
+	return nil
 }
 
 func (b *postedBody) tooLarge() error {
@@ -114,4 +127,4 @@ func (b *postedBody) tooLarge() error {
 		"send fewer records in a request, or raise the source's max_request")
 }
 
-func (b *postedBody) release() { b.total.Add(-b.read) }
+func (b *postedBody) release() { b.total.Add(-b.charged) }

@@ -249,7 +249,7 @@ func (t *term) openExecutor(ctx context.Context, ms mirrors) (x *exec.Executor, 
 			g := guard{
 				mirrors: ms, dir: s.cfg.Dir, entries: s.store.Entries, savepoints: s.cfg.Plan.Savepoints.To,
 				pipeline: s.cfg.Plan.Name, fresh: cfg.Delivery.Fresh, log: s.log,
-				keepsPosted: s.cfg.Plan.TakesPosts() && !s.cfg.DiscardPosted,
+				mustKeepPosted: s.cfg.Plan.TakesPosts() && !s.cfg.DiscardPosted,
 			}
 			if err := g.check(ctx, db); err != nil {
 				return err

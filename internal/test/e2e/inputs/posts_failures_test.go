@@ -15,6 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/internal/test/e2e"
 	"github.com/tridentd/tridentd/server"
 )
@@ -135,27 +136,33 @@ func TestDiscardingPostedRecordsNeedsADecision(t *testing.T) {
 	j.Does("savepoint create", "--name", "early")
 	pay(p, `[{"id":2,"amount":2}, {"id":3,"amount":4}]`, "Idempotency-Key", "later").is(t, 200)
 	hasNow(j, "SELECT * FROM total", "3,7")
-	p.Terminate(0)
+	j.Does("savepoint create", "--name", "late")
+	j.Succeeds("pause")
+	pay(p, `{"id":4,"amount":8}`, "Idempotency-Key", "waiting").is(t, 200)
+	p.Kill()
 	last := strconv.FormatInt(j.CommittedTxid(), 10)
 
-	j.Tells(j.Run(2, "--start-over"), "3 records", "--discard-posted")
-	j.Tells(j.Must(2, "savepoint", "restore", "early", "--replace"), "2 records", "--to-txid "+last, "--discard-posted")
+	j.Tells(j.Run(2, "--start-over"), "4 records", "--discard-posted")
+	j.Tells(j.Must(2, "savepoint", "restore", "early", "--replace"), "3 records", "--to-txid "+last, "--discard-posted")
 	j.Must(0, "savepoint", "restore", "early", "--replace", "--to-txid", last)
 	p = start(j)
 	pay(p, `[{"id":2,"amount":2}, {"id":3,"amount":4}]`, "Idempotency-Key", "later").is(t, 200, `"repeated":true`)
-	pay(p, `{"id":4,"amount":8}`).is(t, 200)
+	pay(p, `{"id":4,"amount":8}`, "Idempotency-Key", "waiting").is(t, 200, `"repeated":true`)
 	hasNow(j, "SELECT * FROM total", "4,15")
 	p.Terminate(0)
 	verifies(j)
 
 	j.Must(0, "savepoint", "restore", "early", "--replace", "--discard-posted")
 	p = start(j)
-	pay(p, `[{"id":2,"amount":2}, {"id":3,"amount":4}]`, "Idempotency-Key", "later").is(t, 200, `"repeated":false`)
-	hasNow(j, "SELECT * FROM total", "3,7")
+	pay(p, `[{"id":2,"amount":20}, {"id":3,"amount":4}]`, "Idempotency-Key", "later").is(t, 200, `"repeated":false`)
+	hasNow(j, "SELECT * FROM total", "3,25")
 	p.Terminate(0)
+	// This savepoint has as many records, but they are of the history that was given up.
+	j.Tells(j.Must(2, "savepoint", "restore", "late", "--replace"), "--discard-posted")
 
 	for _, flag := range []string{"--fresh", "--start-over"} {
 		empty := j.Elsewhere()
+		empty.HaltsWith(batch.CodeStoreMissing) // this leaves an empty store
 		if code, _, errs := empty.Command(empty.RunArgs("--until", "caught-up", flag)...); code == 0 || !strings.Contains(errs, "--discard-posted") {
 			t.Errorf("%s: exit %d\n%s", flag, code, errs)
 		}
@@ -163,6 +170,27 @@ func TestDiscardingPostedRecordsNeedsADecision(t *testing.T) {
 	}
 	j.Run(0, "--start-over", "--discard-posted")
 	j.Holds("total", "0,")
+}
+
+func TestAReplayedStoreKeepsPostsAndKeys(t *testing.T) {
+	t.Parallel()
+	j := e2e.SQLJob(t, payments)
+	p := start(j)
+	pay(p, `{"id":1,"amount":1}`, "Idempotency-Key", "kept").is(t, 200)
+	hasNow(j, "SELECT * FROM total", "1,1")
+	first := strconv.FormatInt(j.CommittedTxid(), 10)
+	pay(p, `{"id":2,"amount":2}`, "Idempotency-Key", "later").is(t, 200)
+	hasNow(j, "SELECT * FROM total", "2,3")
+	p.Terminate(0)
+
+	copied := j.Elsewhere()
+	j.Must(0, "replay", "--into="+copied.Data, "--to", first)
+	p = start(copied)
+	pay(p, `{"id":1,"amount":1}`, "Idempotency-Key", "kept").is(t, 200, `"repeated":true`)
+	pay(p, `{"id":2,"amount":2}`, "Idempotency-Key", "later").is(t, 200, `"repeated":false`)
+	hasNow(copied, "SELECT * FROM total", "2,3")
+	p.Terminate(0)
+	verifies(copied)
 }
 
 func TestAChainOfTwoPipelinesIsExact(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tridentd/tridentd/admin"
 	"github.com/tridentd/tridentd/agg"
+	"github.com/tridentd/tridentd/batch"
 	"github.com/tridentd/tridentd/codec"
 	"github.com/tridentd/tridentd/emitter/httpsource"
 	"github.com/tridentd/tridentd/engine"
@@ -61,6 +62,9 @@ CREATE MATERIALIZED VIEW refunded AS SELECT sum(amount) AS amount FROM refunds;
 	post(t, refunds, "Amount;ID\r\n2,25;2\r\n\"4\";3").is(t, 200, `"records":2`)
 	post(t, refunds, "id,amount\n4,8\n5,x\n").is(t, 400, "line 3")
 	post(t, refunds, "id,amout\n4,8\n").is(t, 400, "amount")
+	post(t, refunds, "4,8\n").is(t, 400, "header")
+	post(t, refunds, "4,8\nid,amount\n5,16\n").is(t, 400, "header")
+	post(t, refunds, "id,amount\n").is(t, 200, `"records":0`)
 	post(t, refunds, good, "Content-Type", "application/json").is(t, 415)
 	hasNow(j, "SELECT * FROM refunded", "7.75")
 	p.Terminate(0)
@@ -83,6 +87,30 @@ CREATE MATERIALIZED VIEW daily AS
 	hasNow(j, "SELECT shares FROM daily ORDER BY window_start LIMIT 1", "10")
 }
 
+func TestAStatedPolicyAppliesToPostedRows(t *testing.T) {
+	t.Parallel()
+	j := e2e.SQLJob(t, "SET on_bad_record = 'fail_view';"+payments+"CREATE MATERIALIZED VIEW shares AS SELECT sum(1 / id) AS n FROM payments;")
+	p := start(j)
+	pay(p, `{"id":0,"amount":1}`).is(t, 200)
+	p.Kill()
+	j.HaltsWith(batch.CodeBadRecord).Says("division by zero") // this policy does not cover a row that can never change
+}
+
+func TestAnEditMayAddAnOptionalColumnToPostedCSV(t *testing.T) {
+	t.Parallel()
+	j := e2e.SQLJob(t, strings.Replace(payments, "'http'", "'http', format = 'csv'", 1))
+	p := start(j)
+	pay(p, "id,amount\n1,2\n").is(t, 200)
+	hasNow(j, "SELECT * FROM total", "1,2")
+	j.Replace(") WITH (connector = 'http'", ", tip int) WITH (optional_columns = 'tip', connector = 'http'")
+	j.Add("CREATE MATERIALIZED VIEW tips AS SELECT count(*) AS n, sum(tip) AS tip FROM payments;")
+	j.Succeeds("reload")
+	pay(p, "id,amount,tip\n2,4,8\n").is(t, 200)
+	hasNow(j, "SELECT * FROM tips", "2,8")
+	p.Terminate(0)
+	j.Must(0, "offsets", "show")
+}
+
 func TestAFullBacklogAsksToRetry(t *testing.T) {
 	t.Parallel()
 	j := e2e.SQLJob(t, strings.Replace(payments, "'http'", "'http', max_backlog = '2KiB'", 1))
@@ -98,7 +126,7 @@ func TestAFullBacklogAsksToRetry(t *testing.T) {
 	j.Succeeds("resume")
 	hasNow(j, "SELECT * FROM total", "2,3")
 	pay(p, `{"id":3,"amount":4}`, "Idempotency-Key", "3").is(t, 200, `"repeated":false`)
-	pay(p, `{"id":3,"amount":8}`, "Idempotency-Key", "3").is(t, 422, "another body")
+	pay(p, `{"id":3,"amount":8}`, "Idempotency-Key", "3").is(t, 400, "another body")
 	hasNow(j, "SELECT * FROM total", "3,7")
 }
 
