@@ -32,6 +32,8 @@ type Reader struct {
 	object bucket.Object
 	ahead  int64 // the most bytes in window
 	offset int64 // of the next Read
+	// rest is the open response from which Read continues, or nil. Its next byte is at offset.
+	rest io.ReadCloser
 
 	mu     sync.Mutex // guards the fields below, and is held while the window is fetched
 	window []byte
@@ -58,21 +60,48 @@ func OpenReader(ctx context.Context, b Ranger, key string, ahead int64) (*Reader
 	return r, nil
 }
 
-// Read fetches ahead, unlike ReadAt, whose callers jump between the columns of a file.
-func (r *Reader) Read(p []byte) (int, error) {
+// Read fetches the first bytes with a request of their own, because many callers want no more. It takes all others from
+// one response.
+func (r *Reader) Read(p []byte) (n int, err error) {
 	if r.offset >= r.object.Size {
 		return 0, io.EOF
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.held(r.offset)) == 0 {
-		if err := r.moveWindow(r.offset, r.ahead); err != nil {
+	if r.offset == 0 && len(r.held(0)) == 0 {
+		if err := r.moveWindow(0, smallRead); err != nil {
 			return 0, err
 		}
 	}
-	n := copy(p, r.held(r.offset))
+	if r.rest == nil {
+		n = copy(p, r.held(r.offset))
+	}
+	if n == 0 && len(p) > 0 {
+		n, err = r.retry(func() (int, error) { return r.readRest(p) })
+	}
 	r.offset += int64(n)
-	return n, nil
+	return n, err
+}
+
+// readRest reads from r.rest, which it opens if necessary. After an error, the next call opens it again.
+func (r *Reader) readRest(p []byte) (n int, err error) {
+	if r.rest == nil {
+		if r.rest, err = r.open(r.offset, r.object.Size-r.offset); err != nil {
+			return 0, err
+		}
+	}
+	n, err = io.ReadFull(r.rest, p[:min(int64(len(p)), r.object.Size-r.offset)])
+	if err != nil {
+		r.closeRest()
+	}
+	return n, err
+}
+
+func (r *Reader) closeRest() {
+	if r.rest != nil {
+		_ = r.rest.Close() // nothing more is wanted from it
+		r.rest = nil
+	}
 }
 
 // Seek implements io.Seeker.
@@ -85,6 +114,9 @@ func (r *Reader) Seek(offset int64, whence int) (int64, error) {
 	}
 	if offset < 0 {
 		return 0, fs.ErrInvalid
+	}
+	if offset != r.offset {
+		r.closeRest()
 	}
 	r.offset = offset
 	return offset, nil
@@ -151,39 +183,57 @@ func (r *Reader) moveWindow(start, length int64) error {
 
 // fetch fills p with the bytes from offset.
 func (r *Reader) fetch(p []byte, offset int64) error {
-	for failures := 0; len(p) > 0; {
-		n, err := r.request(p, offset)
-		p = p[n:]
-		offset += int64(n)
-		if n > 0 {
-			failures = 0
-			continue
-		}
-		failures++
-		isFinal := errors.Is(err, fs.ErrNotExist) || errors.Is(err, errReplaced) || batch.KindOf(err) == batch.Permanent
-		if isFinal || failures == maxFailures {
-			return r.describe(err)
-		}
-		if err := delay.Sleep(r.ctx, failurePause); err != nil {
+	for len(p) > 0 {
+		n, err := r.retry(func() (int, error) { return r.request(p, offset) })
+		if err != nil {
 			return err
 		}
+		p = p[n:]
+		offset += int64(n)
 	}
 	return nil
 }
 
-var errReplaced = errors.New("the object was replaced while it was read")
+// retry calls download until it brings some bytes, and returns their number.
+func (r *Reader) retry(download func() (int, error)) (int, error) {
+	for failures := 1; ; failures++ {
+		n, err := download()
+		if n > 0 {
+			return n, nil
+		}
+		isFinal := errors.Is(err, fs.ErrNotExist) || errors.Is(err, errReplaced) || batch.KindOf(err) == batch.Permanent
+		if isFinal || failures == maxFailures {
+			return 0, r.describe(err)
+		}
+		if err := delay.Sleep(r.ctx, failurePause); err != nil {
+			return 0, err
+		}
+	}
+}
 
 // request sends one request for the bytes of p, and returns how many have arrived.
 func (r *Reader) request(p []byte, offset int64) (int, error) {
-	body, now, err := r.bucket.OpenRange(r.ctx, r.object.Key, offset, int64(len(p)))
+	body, err := r.open(offset, int64(len(p)))
 	if err != nil {
 		return 0, err
 	}
 	defer body.Close()
-	if now.Version != r.object.Version || now.Size != r.object.Size {
-		return 0, errReplaced
-	}
 	return io.ReadFull(body, p)
+}
+
+var errReplaced = errors.New("the object was replaced while it was read")
+
+// open requests a range of the reader's version of the object.
+func (r *Reader) open(offset, length int64) (io.ReadCloser, error) {
+	body, now, err := r.bucket.OpenRange(r.ctx, r.object.Key, offset, length)
+	if err != nil {
+		return nil, err
+	}
+	if now.Version != r.object.Version || now.Size != r.object.Size {
+		_ = body.Close() // it was not read
+		return nil, errReplaced
+	}
+	return body, nil
 }
 
 // describe returns the error of a failed download. It never wraps io.EOF, which a caller would take for the end of the
@@ -203,8 +253,11 @@ func (r *Reader) describe(err error) error {
 // Stat describes the object.
 func (r *Reader) Stat() (fs.FileInfo, error) { return Info{r.object}, nil }
 
-// Close does nothing, because no request stays open between two reads.
-func (*Reader) Close() error { return nil }
+// Close ends the download of Read.
+func (r *Reader) Close() error {
+	r.closeRest()
+	return nil
+}
 
 // Info describes an object as a regular file.
 type Info struct{ Object bucket.Object }
