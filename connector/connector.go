@@ -32,7 +32,7 @@ import (
 // The tables of connectors, one for each section of a pipeline file.
 var (
 	// Sources are the connectors under "sources". A source may also implement emitter.Listing, emitter.Surveyed,
-	// emitter.Resending, doctor.Checker, engine.MirroredSource and engine.ExportedSource.
+	// emitter.Resending, emitter.Finite, doctor.Checker, engine.MirroredSource and engine.ExportedSource.
 	Sources = &Table[emitter.Source]{reserved: []string{"decode", "decode_key", "tombstones", "types", "time", "on_bad_record", "load"}}
 	// Sinks are the connectors under "sinks".
 	Sinks = &Table[Sink]{reserved: []string{"from", "encode", "encode_key", "fields", "changes", "delivered_by", "json_decimals"}}
