@@ -166,7 +166,7 @@ func (f *gapFinder) isDeleted(ctx context.Context, g batch.Range) bool {
 func (f *gapFinder) askOffsets(ctx context.Context) error {
 	ctx, cancel := f.withPatience(ctx)
 	defer cancel()
-	all, err := f.source.Survey(ctx, plan.Env{Logger: f.o.Logger}, emitter.SurveyQuery{SkipsCounts: true})
+	all, err := f.source.Survey(ctx, plan.Env{Logger: f.o.Logger}, emitter.SurveyQuery{})
 	f.held = map[batch.Partition]emitter.Survey{}
 	for _, s := range all {
 		switch {
