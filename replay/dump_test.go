@@ -55,6 +55,8 @@ func TestDump(t *testing.T) {
 			for _, f := range []string{"in-0.txt", "in-2.txt"} {
 				w.write(f, "z\n") // an empty file would become idle in a further batch
 			}
+			w.write("in-1.txt", strings.Repeat("a b\n", perBatch))
+			w.run("data") // the files are read in any order, so the last batch needs a run of its own
 			w.write("in-1.txt", strings.Repeat("a b\n", perBatch)+"b c\nc c\n")
 			w.run("data")
 			_, ledger := w.load("data")
