@@ -84,6 +84,9 @@ func TestBench(t *testing.T) {
 
 // The command fails unless a window and a view have the model's rows after live input.
 func TestLiveEverydayJobs(t *testing.T) {
+	if !testenv.Full() {
+		t.Skip("it needs a full run, because it builds the engine and the benchmarks")
+	}
 	r := runBench(t, "-jobs", "hop,view", "-rates", "200", "-rounds", "1", "-seconds", "1", "-warm-up", "0s",
 		"-probe", "1ms", "everyday-live")
 	figures := map[string]float64{}
