@@ -125,9 +125,7 @@ func (p *Pipeline) addSource(
 			return ss.Survey(ctx, id, framing, env, q)
 		}
 	}
-	if s, ok := src.(posting.Source); ok {
-		def.plan.Posted = s.Posting()
-	}
+	def.plan.Posted = posting.SettingsOf(src)
 	if f, ok := src.(emitter.Finite); ok {
 		def.plan.IsFinite = f.IsFinite()
 	}

@@ -82,8 +82,8 @@ func (e *Emitter) HasRecordAfter(ctx context.Context, p batch.Position) bool {
 	if e.restore(p) != nil {
 		return true
 	}
-	if f := e.parts[p.Partition]; e.source.inBucket {
-		return !f.wasReadToEnd
+	if e.source.inBucket {
+		return !e.parts[p.Partition].wasReadToEnd
 	}
 	c := e.parts[p.Partition].cut
 	defer e.closeCutter(c)

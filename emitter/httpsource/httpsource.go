@@ -19,18 +19,27 @@ import (
 	"github.com/tridentd/tridentd/emitter"
 	"github.com/tridentd/tridentd/emitter/file"
 	"github.com/tridentd/tridentd/internal/base/posting"
+	"github.com/tridentd/tridentd/internal/base/unexported"
 )
 
 // Source takes posted records.
 type Source struct {
+	forEngine
 	maxRequest, maxBacklog int64
 	format                 file.Format
 	content                emitter.Content
 }
 
+// forEngine holds a posting.Configure.
+type forEngine = unexported.Field
+
 // New returns a source with the default limits.
 func New() Source {
-	return Source{maxRequest: posting.DefaultMaxRequest, maxBacklog: posting.DefaultMaxBacklog}
+	return Source{
+		forEngine:  unexported.New(posting.Configure(settingsOf)),
+		maxRequest: posting.DefaultMaxRequest,
+		maxBacklog: posting.DefaultMaxBacklog,
+	}
 }
 
 // MaxRequest returns a source that answers 413 to a body of more than the given bytes, decompressed. The default is 16 MiB.
@@ -69,8 +78,12 @@ func (Source) Open(string, emitter.Framing, emitter.Env) (emitter.Emitter, error
 		"pass the source itself to engine.From, in a pipeline without a cluster")
 }
 
-// Posting is for the engine.
-func (s Source) Posting() *posting.Settings {
+// settingsOf implements posting.Configure for a Source, or for a type that embeds one.
+func settingsOf(source any) *posting.Settings {
+	return source.(interface{ settings() *posting.Settings }).settings()
+}
+
+func (s Source) settings() *posting.Settings {
 	s.format.Compression = "none"
 	s.format.HeaderLine = cmp.Or(s.format.HeaderLine, 1) // lines above a detected header would be dropped without notice
 	reader := file.Paths().WithFormat(s.format).Expect(s.content).(file.Source)

@@ -94,7 +94,8 @@ func rowsOf(files []table.FileScanTask) (rows int64) {
 func firstGroup(files []table.FileScanTask) []table.FileScanTask {
 	n := 1
 	for rows := files[0].File.Count(); n < min(len(files), groupFiles); n++ {
-		if rows += files[n].File.Count(); rows > groupRows {
+		rows += files[n].File.Count()
+		if rows > groupRows {
 			break
 		}
 	}

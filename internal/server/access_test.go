@@ -101,30 +101,30 @@ func documentedRoles() map[string]string {
 func TestEveryRouteWithEveryCredential(t *testing.T) {
 	open, closed := guarded(t, nil), guarded(t, withTokens(t))
 	cookie := ask(closed, "POST /api/v1/session", token(operatorToken)...).Result().Cookies()[0]
-	// The refusal for routes that need the role public, reader, operator and socket; 0 is none.
+	// The refusal for routes that need the role public, reader, operator, socket and poster; 0 is none.
 	callers := []struct {
 		name    string
 		server  *Server
 		headers []string
-		want    [4]int
+		want    [5]int
 	}{
-		{"no token", closed, nil, [4]int{0, 401, 401, 404}},
-		{"wrong token", closed, token(wrongToken), [4]int{0, 401, 401, 404}},
-		{"empty token", closed, token(""), [4]int{0, 401, 401, 404}},
-		{"other scheme", closed, []string{"Authorization", "Basic " + operatorToken}, [4]int{0, 401, 401, 404}},
-		{"reader", closed, token(readerToken), [4]int{0, 0, 403, 404}},
-		{"operator", closed, token(operatorToken), [4]int{0, 0, 0, 404}},
-		{"operator's cookie", closed, []string{"Cookie", cookie.Name + "=" + cookie.Value}, [4]int{0, 0, 403, 404}},
-		{"operator from another site", closed, append(token(operatorToken), "Origin", "https://other.example"), [4]int{403, 403, 403, 403}},
-		{"operator under another name", closed, append(token(operatorToken), "Host", "other.example"), [4]int{403, 403, 403, 403}},
-		{"no token configured", open, nil, [4]int{0, 0, 404, 404}},
-		{"no token configured, one sent", open, token(operatorToken), [4]int{0, 0, 404, 404}},
-		{"no token configured, not loopback", open, []string{"From", "192.0.2.1:1"}, [4]int{0, 403, 403, 404}},
+		{"no token", closed, nil, [5]int{0, 401, 401, 404, 401}},
+		{"wrong token", closed, token(wrongToken), [5]int{0, 401, 401, 404, 401}},
+		{"empty token", closed, token(""), [5]int{0, 401, 401, 404, 401}},
+		{"other scheme", closed, []string{"Authorization", "Basic " + operatorToken}, [5]int{0, 401, 401, 404, 401}},
+		{"reader", closed, token(readerToken), [5]int{0, 0, 403, 404, 403}},
+		{"operator", closed, token(operatorToken), [5]int{0, 0, 0, 404, 0}},
+		{"operator's cookie", closed, []string{"Cookie", cookie.Name + "=" + cookie.Value}, [5]int{0, 0, 403, 404, 401}},
+		{"operator from another site", closed, append(token(operatorToken), "Origin", "https://other.example"), [5]int{403, 403, 403, 403, 403}},
+		{"operator under another name", closed, append(token(operatorToken), "Host", "other.example"), [5]int{403, 403, 403, 403, 403}},
+		{"no token configured", open, nil, [5]int{0, 0, 404, 404, 0}},
+		{"no token configured, one sent", open, token(operatorToken), [5]int{0, 0, 404, 404, 0}},
+		{"no token configured, not loopback", open, []string{"From", "192.0.2.1:1"}, [5]int{0, 403, 403, 404, 403}},
 	}
 	documented := documentedRoles()
 	for _, rt := range closed.routes() {
 		name := strings.NewReplacer("{$}", "", "...", "").Replace(rt.pattern)
-		role := slices.Index([]string{"public", "reader", "operator", "socket"}, documented[name])
+		role := slices.Index([]string{"public", "reader", "operator", "socket", "poster"}, documented[name])
 		if role < 0 {
 			t.Errorf("%s has no role in openapi.yaml", name)
 			continue

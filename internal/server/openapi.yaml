@@ -5,8 +5,8 @@ info:
   description: |
     The HTTP API of one running pipeline. Everything that it returns has committed.
 
-    `x-role` is the role that an operation needs: public, reader, operator, or socket (the data directory's socket
-    only). Without a configured token, loopback clients are readers if they run as root or as the pipeline's user.
+    `x-role` is the role that an operation needs: public, reader, poster, operator, or socket (the data directory's
+    socket only). Without a configured token, loopback clients are readers if they run as root or as the pipeline's user.
     Later versions may add fields.
 
     Times are RFC 3339 in UTC. Cells of rows are JSON values: integers have all their digits (they can exceed 2^53),
@@ -640,7 +640,7 @@ paths:
       description: >-
         Returns once all records are durable. A request is taken whole or not at all. It needs a token for posting, or an
         operator's. Without token files, only the pipeline's own user may post. After 429 or 503, wait as Retry-After says.
-      x-role: none
+      x-role: poster
       parameters:
         - {name: name, in: path, required: true, schema: {type: string}}
         - {name: Idempotency-Key, in: header, description: A request that repeats an accepted key within 24 hours adds nothing, schema: {type: string}}

@@ -45,7 +45,8 @@ var (
 	DeleteExtra = Flag{name: "--delete", field: "ResetSinksOptions.Delete"}
 	KeepExtra   = Flag{name: "--no-delete", field: "ResetSinksOptions.NoDelete"}
 
-	DiscardPosted = Flag{name: "--discard-posted", field: "the option DiscardPosted"}
+	DiscardPosted        = Flag{name: "--discard-posted", field: "Options.DiscardPosted"}
+	RestoreWithoutPosted = Flag{name: "--discard-posted", field: "RestoreOptions.DiscardPosted"}
 
 	Name       = Flag{name: "--name", field: "SavepointOptions.Name"}
 	AnySinks   = Flag{name: "--any-sinks", field: "RestoreOptions.AnySinks"}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tridentd/tridentd/batch"
+	"github.com/tridentd/tridentd/internal/base/unexported"
 )
 
 // The defaults of the limits.
@@ -17,9 +18,16 @@ const (
 // KeyLifetime is the least time for which an idempotency key is remembered.
 const KeyLifetime = 24 * time.Hour
 
-// Source is implemented by a source to which records are posted. Its own method Open always fails.
-type Source interface {
-	Posting() *Settings
+// Configure returns the settings of a source that takes posts. Such a source has it in an unexported.Field.
+type Configure func(source any) *Settings
+
+// SettingsOf returns the settings of a source, or nil if it takes no posts.
+func SettingsOf(source any) *Settings {
+	configure, ok := unexported.Of[Configure](source)
+	if !ok {
+		return nil
+	}
+	return configure(source)
 }
 
 // Settings are those of such a source.

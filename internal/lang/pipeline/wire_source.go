@@ -62,9 +62,7 @@ func (p *Pipeline) planSource(id string, in decl.Input, framing emitter.Framing)
 			return s.Survey(ctx, id, framing, p.inDir(env), q)
 		}
 	}
-	if s, ok := in.Source.(posting.Source); ok {
-		out.Posted = s.Posting()
-	}
+	out.Posted = posting.SettingsOf(in.Source)
 	if s, ok := in.Source.(emitter.Finite); ok {
 		out.IsFinite = s.IsFinite()
 	}

@@ -232,6 +232,7 @@ func TestEveryOperationMatchesItsDescription(t *testing.T) {
 200 DELETE verify
 200 POST pause
 200 POST resume
+404 POST sources/none
 400 POST reload
 400 POST resync
 400 POST resync/dry-run

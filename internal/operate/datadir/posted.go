@@ -82,7 +82,7 @@ func (r *restore) checkPosted(ctx context.Context, dir string) error {
 		defer old.Close() //nolint:errcheck // nothing was written
 		had, _ = countPosted(ctx, old)
 	}
-	mayDiscard := discardError(0, phrase.Of("to accept the loss of any that the restored store lacks, pass %s", cmdline.DiscardPosted))
+	mayDiscard := discardError(0, phrase.Of("to accept the loss of any that the restored store lacks, pass %s", cmdline.RestoreWithoutPosted))
 	isUnknown := r.Plan.Journal != nil || had == nil && r.swap.Held() != nil
 	if isUnknown && r.Plan.TakesPosts() {
 		return mayDiscard
@@ -106,5 +106,5 @@ func (r *restore) checkPosted(ctx context.Context, dir string) error {
 	}
 	_, last := old.Ledger()
 	return discardError(lost, phrase.Of("to keep them, restore with %s; to accept the loss, pass %s",
-		cmdline.ToTxid.Set(last), cmdline.DiscardPosted))
+		cmdline.ToTxid.Set(last), cmdline.RestoreWithoutPosted))
 }

@@ -102,7 +102,8 @@ func (p *Posts) Open(ctx context.Context, saved []batch.Position, _ bool) ([]bat
 		p.Admit(saved)
 		return nil, nil
 	}
-	if at.Next = p.end; len(p.waiting) > 0 { // they were posted before the source was removed
+	at.Next = p.end
+	if len(p.waiting) > 0 { // they were posted before the source was removed
 		at.Next = p.waiting[0].start
 	}
 	return []batch.Position{at}, pebblestate.WriteInput(ctx, p.cfg.DB(), pebblestate.Input{Log: p.log(), Note: postsNote})

@@ -104,7 +104,7 @@ var mayLink = map[string][]library{
 	"emitter/file":             {libFiles},
 	"emitter/file/container":   {libFiles, libXZ, libSchemas, libParquet},
 	"emitter/httpsource":       {libFiles},
-	"emitter/icebergsource":    {libIceberg, libAWS, libOAuth, libSQLite},
+	"emitter/icebergsource":    {libIceberg, libParquet, libAWS, libOAuth, libPostgres, libSQLite},
 	"emitter/kafka":            {libKafka, libKerberos, libOAuth},
 	"engine":                   {libPebble},
 	"engine/enginetest":        {libPebble},
