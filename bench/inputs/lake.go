@@ -91,7 +91,7 @@ func (b *bench) upload(dir, url string) error {
 	if err != nil {
 		return err
 	}
-	defer to.Close()
+	defer to.Close() //nolint:errcheck // each upload is complete
 	entries, err := os.ReadDir(dir)
 	for _, entry := range entries {
 		content, err := os.ReadFile(filepath.Join(dir, entry.Name()))

@@ -4,9 +4,9 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
-	"log"
 	"os"
 	"os/signal"
 	"slices"
@@ -34,7 +34,8 @@ func main() {
 		names = []string{"bucket", "iceberg", "requests", "clients"}
 	}
 	if err := b.run(names); err != nil {
-		log.Fatal(err)
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
 	}
 }
 
@@ -45,7 +46,7 @@ func (b *bench) run(names []string) (err error) {
 	if b.dir, err = os.MkdirTemp("", "tridentd-inputs-"); err != nil {
 		return err
 	}
-	defer os.RemoveAll(b.dir)
+	defer func() { err = errors.Join(err, os.RemoveAll(b.dir)) }()
 	for _, name := range names {
 		part := parts[name]
 		if part == nil {

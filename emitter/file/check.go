@@ -25,7 +25,7 @@ func (s Source) Check(ctx context.Context, env doctor.Env) []doctor.Finding {
 		return checkGlobs(ctx, filetree.Disk, env.Dir, s.globs)
 	}
 	buckets := buckettree.New(ctx, *objects, 0)
-	defer buckets.Close()
+	defer buckets.Close() //nolint:errcheck // nothing was written
 	if err := buckets.Refresh(ctx); err != nil {
 		return []doctor.Finding{doctor.Of("files "+strings.Join(s.Inputs(), ", "), err)}
 	}

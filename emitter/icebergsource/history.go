@@ -134,6 +134,7 @@ func (s *snapshot) hasNewRows(ctx context.Context) (bool, error) {
 		return true, nil
 	case table.OpReplace:
 		return false, nil
+	case table.OpOverwrite, table.OpDelete: // the manifests decide
 	}
 	manifests, err := s.Manifests(s.storage)
 	if err != nil {

@@ -242,7 +242,7 @@ func (t *Tree) ReadFile(name string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close()
+	defer f.Close() //nolint:errcheck // nothing was written
 	t.mu.Lock()
 	t.listing.requests++
 	t.mu.Unlock()
